@@ -30,8 +30,9 @@ FOUNDRY_VERSION := 1.7.1
 TARGET := linux-$(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 PROGRAMS := forge cast anvil
 
+# The tests deploy Safe's compiled contracts, and do not need their peer dependency, ethers.
 $(FORGE): package-lock.json Makefile
-	npm install --no-save --ignore-scripts --no-audit --no-fund --loglevel=error \
+	npm install --no-save --legacy-peer-deps --ignore-scripts --no-audit --no-fund --loglevel=error \
 	  $(PROGRAMS:%=@foundry-rs/%-$(TARGET)@$(FOUNDRY_VERSION))
 	@for p in $(PROGRAMS); do ln -sf ../@foundry-rs/$$p-$(TARGET)/bin/$$p $(BIN)/$$p; done
 	@touch $@

@@ -120,7 +120,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
         file = directory / "backup"
         shown = ctl(node, "permit", wallet, "--ttl", "30d").stdout
         permission = directory / "permission"
-        until = find(r'"(\d+) 0x', shown)
+        until = find(r"--until (\d+) --signature", shown)
         permission.write_text("%s %s\n" % (until, sign(chain, shown)))
         done = ctl(node, "backup", file, "--identity", key, "--permission", permission)
         assert done.returncode == DONE, done.stderr

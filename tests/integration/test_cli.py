@@ -17,12 +17,14 @@ from harness import ROOT, program
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
+            "request",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
             "approve", "audit", "usage", "cluster"]
 GROUPS = {"cluster": ["init"],
           "recovery": ["status", "fetch", "check", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
+          "request": ["show", "sign"],
           "secret": ["set", "list", "delete"]}
 BINARY = bytes(range(256)) + b"\n\0\n"
 

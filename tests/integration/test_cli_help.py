@@ -15,7 +15,8 @@ TABLE = json.loads(run("--help", "--json").stdout)["commands"]
 CLUSTER = "cluster registry kms-app-id chain-id timeout anchor-dir"
 NODES = f"{CLUSTER} server server-wallet rpc-url dev-dir measurement attestation-root"
 CALLER = f"{NODES} identity"
-OWNER = "app-id permission show-text issued signature"
+SIGNING = "sign-with request submit show-text signature"
+OWNER = f"{SIGNING} app-id permission issued"
 # Scripts rely on these, so an option is never removed.
 OPTIONS = {
     "derive": f"{CALLER} context format generation kdf length",
@@ -47,10 +48,12 @@ OPTIONS = {
     "identity": "",
     "cluster init": "rpc-url kms-registry kms-generations chain-id registry kms-app-id timeout",
     "certificate": f"{CALLER} lifetime out",
-    "backup": f"{CALLER} check permission unproven",
-    "restore": f"{CALLER} app-id key-format nonce prefix salvage signature yes",
-    "permit": f"{CALLER} app-id out scope signature ttl until",
-    "rotate": f"{CALLER} abandon generation permission safe-file show-text signature skip status until yes",
+    "backup": f"{CALLER} {SIGNING} check permission unproven until",
+    "restore": f"{CALLER} {SIGNING} app-id key-format nonce prefix salvage until yes",
+    "permit": f"{CALLER} {SIGNING} app-id out scope ttl until",
+    "request show": "",
+    "request sign": "identity sign-with signature yes",
+    "rotate": f"{CALLER} {SIGNING} abandon generation permission safe-file skip status until yes",
     "anchor": f"{CLUSTER} dev-dir rpc-url server server-wallet",
     "approve": f"{CALLER} recipient text ttl withdraw yes",
     "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",
@@ -59,7 +62,7 @@ OPTIONS = {
     "recovery check": f"{CALLER} recipient",
     "recovery give": f"{CLUSTER} attestation-root chain-rpc identity measurement recipient "
                      "skip-attestation switch-branch text without-text yes",
-    "recovery resume": f"{NODES} signature",
+    "recovery resume": f"{CALLER} {SIGNING} yes",
 }
 
 

@@ -22,6 +22,7 @@ ARGUMENTS = {
     "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",
     "recovery fetch": "--identity age.key --out shares", "recovery check": "shares --identity age.key",
     "recovery give": "shares/share-1.age --identity age.key", "recovery resume": "",
+    "request show": "request", "request sign": "request --identity taker.key --yes",
     "key create": "cards --type xaes-256-gcm", "encrypt": "cards --out card", "key rotate": "cards",
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
@@ -30,7 +31,7 @@ ARGUMENTS = {
     "anchor": f"add {'12' * 32} --registry 0x{'12' * 20} --kms-app-id 1",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
-OFFLINE = {"verify-statement", "anchor"}
+OFFLINE = {"request show", "request sign", "verify-statement", "anchor"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
 NEED_A_CHAIN = {"recovery check",
                 "cluster init", "approve", "verify", "recovery give", "recovery resume"}
@@ -53,6 +54,7 @@ def test_every_command(make_node: Any, tmp_path: pathlib.Path, monkeypatch: pyte
     node = make_node(RECOVERY_CUSTODIANS=tmp_path / "custodians")
     (tmp_path / "statement.json").write_text(json.dumps(VECTORS["keys"][0]["statement"]))
     assert run("--dev-dir", node.dir, "key", "create", "tokens", "--type", "p256").returncode == DONE
+    assert run("--dev-dir", node.dir, "backup", "backup", "--request", "request").returncode == DONE
     table = one_object("--help")[1]["commands"]
     assert sorted(command["name"] for command in table) == sorted(ARGUMENTS)
     for name, arguments in ARGUMENTS.items():

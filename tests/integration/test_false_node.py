@@ -17,7 +17,7 @@ from users import User, small_world
 rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
-OFFLINE = {"cluster init", "identity", "verify-statement", "anchor"}
+OFFLINE = {"request show", "request sign", "cluster init", "identity", "verify-statement", "anchor"}
 PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
 WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}
 FORGED = "forged by the false node"

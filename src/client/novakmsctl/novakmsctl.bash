@@ -6,10 +6,11 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes whoami identity certificate verify backup restore permit rotate audit anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
+    'request') echo 'show sign' ;;
     'recovery') echo 'status fetch check give resume' ;;
     'batch') echo 'derive get put FILE' ;;
     'verify-statement') echo 'FILE' ;;
@@ -17,6 +18,8 @@ _novakmsctl_operands() {
     'identity') echo 'new show FILE' ;;
     'backup') echo 'FILE' ;;
     'restore') echo 'FILE' ;;
+    'request show') echo 'FILE' ;;
+    'request sign') echo 'FILE' ;;
     'anchor') echo 'add remove' ;;
     'recovery check') echo 'DIR' ;;
     'recovery give') echo 'FILE' ;;
@@ -74,6 +77,7 @@ _novakmsctl_values() {
     *' --recipient') echo '' ;;
     'cluster init --registry') echo '' ;;
     *' --registry') echo 'FILE' ;;
+    *' --request') echo 'FILE' ;;
     *' --rpc-url') echo '' ;;
     *' --safe-file') echo 'FILE' ;;
     *' --salt') echo '' ;;
@@ -81,10 +85,12 @@ _novakmsctl_values() {
     *' --scope') echo 'secrets keys secrets,keys audit rotation' ;;
     *' --server') echo '' ;;
     *' --server-wallet') echo '' ;;
+    *' --sign-with') echo '' ;;
     *' --signature') echo '' ;;
     *' --signer') echo '' ;;
     *' --since') echo '' ;;
     *' --skip') echo '' ;;
+    *' --submit') echo 'FILE' ;;
     *' --text') echo 'FILE' ;;
     *' --timeout') echo '' ;;
     *' --ttl') echo '' ;;
@@ -105,7 +111,7 @@ _novakmsctl() {
             ! _novakmsctl_values "$command" "$text" >/dev/null || option=$text
         else
             case $command in
-            '' | 'key' | 'secret' | 'cluster' | 'recovery')
+            '' | 'key' | 'secret' | 'cluster' | 'request' | 'recovery')
                 command+=${command:+ }$text
                 ;;
             *) operand_count=$((operand_count + 1)) ;;

@@ -38,10 +38,10 @@ def artifact(name: str) -> Any:
 
 
 class Chain:
-    """Transactions are the administrator's, whose account anvil holds unlocked."""
+    """Transactions come from `sender`, whose account anvil holds unlocked or impersonates."""
 
-    def __init__(self, url: str) -> None:
-        self.url = url
+    def __init__(self, url: str, sender: str = ADMIN) -> None:
+        self.url, self.sender = url, sender
 
     def rpc(self, method: str, *params: Any) -> Any:
         body = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
@@ -55,13 +55,13 @@ class Chain:
     def call(self, to: str, signature: str, *args: Any) -> list[str]:
         """The 32-byte words of a view's answer."""
         data = cast("calldata", signature, *map(str, args))
-        answer = self.rpc("eth_call", {"from": ADMIN, "to": to, "data": data}, "latest")
+        answer = self.rpc("eth_call", {"from": self.sender, "to": to, "data": data}, "latest")
         return [answer[at:at + 64] for at in range(2, len(answer), 64)]
 
     def send(self, to: str, signature: str | None = None, *args: Any, value_wei: int = 0) -> str:
         """Queues a transaction and gives its hash; several go into one block, in order."""
         data = cast("calldata", signature, *map(str, args)) if signature else "0x"
-        return str(self.rpc("eth_sendTransaction", {"from": ADMIN, "to": to, "data": data,
+        return str(self.rpc("eth_sendTransaction", {"from": self.sender, "to": to, "data": data,
                                                     "gas": hex(GAS), "value": hex(value_wei)}))
 
     def confirm(self, hashes: list[str]) -> None:

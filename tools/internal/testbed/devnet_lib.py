@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import devnet_custody
+import devnet_safe
 from attestation_lib import image_of, measured_pcrs
 from devnet_base import (SERVERS, Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
@@ -66,7 +67,13 @@ class Devnet:
 
     @property
     def chain(self) -> Chain:
-        return Chain(self.state["rpc_url"])
+        return Chain(self.state["rpc_url"], self.state.get("safe", {}).get("address", ADMIN))
+
+    @property
+    def safe(self) -> devnet_safe.Safe:
+        if "safe" not in self.state:
+            raise Failure("this devnet has no Safe; start it with --safe")
+        return devnet_safe.Safe(self.state["rpc_url"], **self.state["safe"])
 
     @property
     def way(self) -> Direct | Platform:
@@ -144,12 +151,18 @@ class Devnet:
                       "nodes": [], "past": [], "processes": []}
         devnet_custody.write_owner_key(self.dir)
         if getattr(options, "custodians", False) and "RECOVERY_CUSTODIANS" not in self.state["settings"]:
-            self.state["settings"]["RECOVERY_CUSTODIANS"] = str(devnet_custody.make_custodians(self.dir))
+            listed = devnet_custody.make_custodians(self.dir)
+            if getattr(options, "approval", False):
+                self.state["has_approval"] = True
+                listed.write_text(listed.read_text() + "approval on\n")
+            self.state["settings"]["RECOVERY_CUSTODIANS"] = str(listed)
             # `backup` refuses to replace the file of an earlier devnet, which had another secret.
             self.state["drill_backup"] = str(self.dir / time.strftime("kms-%Y%m%d-%H%M%S.backup"))
+        elif getattr(options, "approval", False):
+            raise Failure("--approval needs the devnet's own custodians")
         self.start_chain()
         self.way.prepare()
-        self.deploy(getattr(options, "generations", False))
+        self.deploy(getattr(options, "generations", False), getattr(options, "safe", False))
         self.register_apps()
         self.write_cluster_file()
         count = options.nodes
@@ -173,7 +186,7 @@ class Devnet:
             "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID)],
             "Listening on ")
 
-    def deploy(self, has_generations: bool) -> None:
+    def deploy(self, has_generations: bool, has_safe: bool = False) -> None:
         say("deploying the contracts")
         self.chain.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
         make = ("make", "--no-print-directory", "-C", str(CONTRACTS),
@@ -188,8 +201,21 @@ class Devnet:
         if has_generations:
             self.state["kms_generations"], = deployed_addresses(run(
                 *make, "deploy-generations", PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=deployed[0]))
+        if has_safe:
+            self.hand_over_to_safe()
         # Until here a block for each transaction: forge looks for receipts only every 7 seconds.
         self.chain.rpc("evm_setIntervalMining", 1)
+
+    def hand_over_to_safe(self) -> None:
+        """The Safe owns KMSRegistry and both apps. The devnet's own commands stand for the platform, and
+        impersonate it."""
+        safe = devnet_safe.deploy(self.state["rpc_url"], self.dir)
+        self.chain.transact(self.state["kms_registry"], "transferOwnership(address)", safe["address"])
+        self.chain.rpc("anvil_impersonateAccount", safe["address"])
+        self.chain.rpc("anvil_setBalance", safe["address"], hex(10_000 * FUNDS_WEI))
+        self.state["safe"] = safe
+        self.chain.transact(self.state["kms_registry"], "acceptOwnership()")
+        devnet_custody.owner_key(self.dir).unlink()
 
     def down(self) -> None:
         """Nodes first, so that they can still finish what they ask of chain and Odyn."""
@@ -398,5 +424,8 @@ class Devnet:
                             generation, *entry)
 
     def reset_hash(self) -> None:
+        if "safe" in self.state:
+            self.chain.transact(self.state["kms_registry"], "resetMasterSecretHash()")
+            return
         run("make", "-C", str(CONTRACTS), "RPC_URL=" + self.state["rpc_url"], "reset-secret-hash",
             PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=self.state["kms_registry"])

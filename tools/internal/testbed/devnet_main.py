@@ -141,6 +141,10 @@ def add_starting(parser: argparse.ArgumentParser) -> None:
                         help="make five custodians, three of whom can recover the cluster")
     parser.add_argument("--generations", action=argparse.BooleanOptionalAction, default=True,
                         help="deploy KMSGenerations, so that the master secret can be rotated")
+    parser.add_argument("--safe", action="store_true",
+                        help="make a 2-of-3 Safe the owner of KMSRegistry and of both apps")
+    parser.add_argument("--approval", action="store_true",
+                        help="require the custodians' approval of new code")
     add_settings(parser)
     add_ready(parser)
 
@@ -255,6 +259,10 @@ OPERATIONS: tuple[Command, ...] = (
      lambda net, o: net.set_app_status(o.app, o.status)),
     ("reset-hash", "forget the master secret's hash on the chain", (),
      lambda net, o: net.reset_hash()),
+    ("safe-execute", "have the Safe's owners execute a file of novakmsctl --safe-file", (("file", {}),),
+     lambda net, o: net.safe.execute_batch(o.file)),
+    ("safe-approve", "have the Safe approve a file of novakmsctl --request on chain", (("file", {}),),
+     lambda net, o: net.safe.approve_request(o.file)),
     ("show", "what runs where, and commands to paste", (), lambda net, o: devnet_show.show(net)),
 )
 

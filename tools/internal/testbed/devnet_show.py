@@ -12,6 +12,7 @@ from devnet_chain import (ADMIN, APP_STATUS, INSTANCE_STATUS, KMS_APP_ID, PROGRA
                           VERSION_STATUS)
 from devnet_custody import COUNT, GIVERS, NEEDED, anchor_dir, key_file, other_host, owner_key, share_file
 from devnet_lib import Devnet
+from devnet_safe import signing_program
 from devnet_ways import Node
 
 Steps = list[tuple[str, list[list[str]]]]
@@ -67,6 +68,9 @@ def drill(net: Devnet) -> list[str]:
              "NOVAKMS_ANCHOR_DIR=" + shown(anchor_dir(net.dir))]
     app = ["--identity", shown(state["sample_app"]["key_file"])]
     owner = ["--identity", shown(owner_key(net.dir))]
+    if "safe" in state:
+        first, second = state["safe"]["key_files"][:2]
+        owner = ["--identity", shown(first), "--sign-with", signing_program(second)]
     backup = shown(state["drill_backup"])
     servers = ["--chain-rpc", state["rpc_url"], "--chain-rpc", other_host(state["rpc_url"])]
     compare = [["ctl", "derive", "disk", *KDF, *app], ["ctl", "get", "greeting", *app]]
@@ -94,6 +98,9 @@ def drill(net: Devnet) -> list[str]:
           for number in GIVERS] + [[*devnet, "wait"]]),
         ("the owner restores the backup; the key and the value are as before",
          [["ctl", "restore", backup, *owner], *compare])]
+    if state.get("has_approval"):
+        steps.insert(0, ("the custodians accept the running code",
+                         [["ctl", "anchor", "add", net.measurement(KMS_APP_ID, 1)]]))
     if not state["direct"]:
         steps.append(("the dead instances are stopped on chain",
                       [[*devnet, "stop-instance", former_name(node)] for node in net.nodes]))
@@ -130,6 +137,8 @@ def show(net: Devnet) -> None:
             ("KMSRegistry", state["kms_registry"])]
     if "kms_generations" in state:
         rows.append(("KMSGenerations", state["kms_generations"]))
+    if "safe" in state:
+        rows.append(("the owner, a Safe", state["safe"]["address"]))
     rows.append(("the administrator", ADMIN))
     rows += [("%s, wallet" % n["name"], n["wallet"]) for n in [*net.nodes, *state["past"]]]
     rows.append(("sample app, wallet", state["sample_app"]["wallet"]))

@@ -12,6 +12,7 @@ extern const struct ctl_group ctl_status_group;
 extern const struct ctl_group ctl_identity_group;
 extern const struct ctl_group ctl_verify_group;
 extern const struct ctl_group ctl_backup_group;
+extern const struct ctl_group ctl_request_group;
 extern const struct ctl_group ctl_rotate_group;
 extern const struct ctl_group ctl_audit_group;
 extern const struct ctl_group ctl_anchor_group;

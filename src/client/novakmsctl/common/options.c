@@ -214,6 +214,7 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
     /* These options override NOVAKMS_CLUSTER, as they do the variables that it replaces. */
     const bool ignores_file = out->cluster.path == NULL &&
                               (out->where.dev_dir != NULL || out->where.server_wallet != NULL);
+    out->names_identity = out->where.identity != NULL;
     /* The environment's identity is an application's, never a custodian's. */
     struct status why;
     if (cli_read_environment(&w.line, !out->command->is_custodian, &why).err != E_OK) {

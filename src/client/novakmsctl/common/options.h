@@ -45,6 +45,8 @@ struct ctl_generation {
 
 /* For restore: a file and up to 64 keys. */
 #define CTL_OPERAND_COUNT_MAX 65
+/* How often --sign-with and --submit may be given. */
+#define CTL_SIGNER_COUNT_MAX 16
 /* The service's limit. */
 #define CTL_TTL_MS_MAX (10ull * 365 * 24 * 3600 * 1000)
 
@@ -80,6 +82,11 @@ struct ctl_options {
     const char *safe_file;
     bool show_text;
     uint64_t issued_unix_ms;
+    const char *request;
+    const char *sign_with[CTL_SIGNER_COUNT_MAX]; /* Unused ones are NULL, here and below. */
+    const char *submit[CTL_SIGNER_COUNT_MAX];
+    const struct ctl_request *submitted; /* What those files hold, or NULL. Owned by ctl_run. */
+    bool names_identity; /* --identity is on the command line, not only in the environment. */
 
     /* Each group's own. All are here, because an option may come before its command. */
     struct ctl_approve_options approve;

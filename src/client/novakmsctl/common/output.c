@@ -421,31 +421,6 @@ static enum ctl_exit exit_of(enum novakms_code code) {
     return CTL_OTHER;
 }
 
-void ctl_show_text_to_sign(const char *owned, const char *text) {
-    printf("The owner of %s signs this text:\n\n    %s\n\n"
-           "    cast wallet sign --ledger '%s'\n"
-           "    cast wallet sign --interactive '%s'    # asks for the private key\n\n"
-           "A multisig or another contract signs it as a message (EIP-1271). If it approves the\n"
-           "message on chain, the signature is just 0x, and anybody can send this request.\n\n",
-           owned, text, text, text);
-}
-
-bool ctl_read_signature(const struct ctl_options *o, struct writer *signature) {
-    const char *why = NULL;
-    struct rc rc = text_read_hex(text_setting(o->signature), signature, &why);
-    /* An empty signature must be written as 0x, so that an unset shell variable is still an error. */
-    if (rc.err != E_OK || (signature->len == 0 && !text_is(text_setting(o->signature), "0x"))) {
-        ctl_complain("--signature must be 0x and 130 hex digits, or up to %zu for a contract.",
-                     2 * signature->bytes);
-        return false;
-    }
-    if (signature->len == 0) {
-        ctl_warn("warning: the signature is empty. It is valid only if the owner is a contract "
-                 "that has approved the text on chain.");
-    }
-    return true;
-}
-
 enum ctl_exit ctl_report(const struct novakms_result *result) {
     char hint[80] = "";
     char version[CTL_VERSION_TEXT_BYTES];

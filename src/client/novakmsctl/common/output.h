@@ -80,11 +80,6 @@ bool ctl_read_text(const char *what, struct novakms_span text, enum ctl_format f
  * leave a carriage return after their last word. */
 const char *ctl_path(const char *text, char path[static PATH_MAX]);
 
-/* Shows a text that the owner of `owned` signs with another program. */
-void ctl_show_text_to_sign(const char *owned, const char *text);
-/* Appends the bytes of --signature. Returns false after an error message. */
-bool ctl_read_signature(const struct ctl_options *o, struct writer *signature);
-
 /* Prints a failed result's message, keeps its details for ctl_finish, and returns the exit code. */
 enum ctl_exit ctl_report(const struct novakms_result *result);
 /* Like ctl_report, for a conditional write, which has two more exit codes. */

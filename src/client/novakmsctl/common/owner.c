@@ -2,19 +2,11 @@
 /* Signs the requests of an application's owner, and calls OwnerService (owner.h). */
 #include "novakmsctl/common/owner.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
-#include "base/clock.h"
 #include "base/hex.h"
 #include "novakms/v1/recovery.pb-c.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 
-/* How long a text is valid if this program signs it, and if another does. The node's clock may be a minute
- * behind the time of issue. */
-#define OWN_PASS_S 3600u
-#define SHOWN_PASS_S (PASS_S_MAX - 60u)
 #define ATTEMPT_COUNT_MAX 3u
 
 /* ---- Calls ---- */
@@ -130,81 +122,31 @@ enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out) {
     return CTL_DONE;
 }
 
-void ctl_app_show_text(const struct ctl_app *app, const char *text) {
-    char owner[WALLET_TEXT_BYTES];
-    char signer[96];
-    if (app->id == 0) {
-        ctl_show_text_to_sign("KMSRegistry", text);
-        return;
-    }
-    (void)snprintf(signer, sizeof(signer), "app %" PRIu64 " (%s)", app->id,
-                   wallet_format(&app->owner, owner));
-    ctl_show_text_to_sign(signer, text);
-}
-
 /* ---- Signing ---- */
 
-static bool check_options(const struct ctl_options *o) {
-    const char *name = o->command->name;
-    if (o->signature != NULL && o->show_text) {
-        ctl_complain("--show-text and --signature exclude each other.");
-    } else if ((o->signature != NULL) != (o->issued_unix_ms != 0)) {
-        ctl_complain("--signature and --issued go together, as --show-text has printed them.");
-    } else if (o->signature == NULL && !o->show_text && !ctl_can_sign(o)) {
-        ctl_complain("%s needs a signature: --identity FILE, or --show-text to sign with another "
-                     "program.",
-                     name);
-    } else {
-        return true;
-    }
-    return false;
-}
-
-static enum ctl_exit show_text(const struct ctl_owner *owner, const struct ctl_app *app,
-                               const char *text) {
-    char salt[HEX_TEXT_BYTES(OWNER_SALT_BYTES)] = "";
-    if (owner->salt != NULL) {
-        hex_encode((struct span){ owner->salt, OWNER_SALT_BYTES }, salt);
-    }
-    if (owner->o->json) {
-        return ctl_json_print(json_pack("{s:s,s:o*,s:o,s:s*}", "text", text, "owner",
-                                        app->id == 0 ? NULL : ctl_json_wallet(app->owner.bytes),
-                                        "issued", ctl_json_u64(owner->claim.issued_unix_ms), "salt",
-                                        salt[0] == '\0' ? NULL : salt));
-    }
-    ctl_app_show_text(app, text);
-    printf("Nothing is done yet. Within 2 days, repeat this command with these options instead of "
-           "--show-text:\n\n    --issued %" PRIu64 "%s%s --signature 0x...\n",
-           owner->claim.issued_unix_ms, salt[0] == '\0' ? "" : " --salt ", salt);
-    if (salt[0] != '\0') {
-        printf("\nKeep the salt to yourself. Without it, the text reveals nothing about the "
-               "values.\n");
-    }
-    return CTL_DONE;
-}
-
-static enum ctl_exit sign_claim(struct ctl_owner *owner, const struct ctl_app *app) {
-    const struct ctl_options *o = owner->o;
+static bool sign_claim(struct ctl_owner *owner, const struct ctl_app *app, enum ctl_exit *code) {
+    struct ctl_authorization a =
+        ctl_authorization_begin(owner->o, app, client_chain_id(owner->client));
     struct owner_claim *claim = &owner->claim;
     char text[OWNER_CLAIM_BYTES];
+    char salt[HEX_TEXT_BYTES(OWNER_SALT_BYTES)];
     struct status why = { 0 };
-    const bool is_shown = o->signature != NULL || o->show_text;
-    claim->chain_id = client_chain_id(owner->client);
+    claim->chain_id = a.chain_id;
     claim->kms_registry = app->kms_registry;
     claim->app_id = app->id;
-    claim->issued_unix_ms = o->signature != NULL ? o->issued_unix_ms : clock_unix_ms();
-    claim->until_unix_s = claim->issued_unix_ms / 1000 + (is_shown ? SHOWN_PASS_S : OWN_PASS_S);
+    claim->issued_unix_ms = a.issued_unix_ms;
+    claim->until_unix_s = a.until_unix_s;
     if (owner_claim_text(claim, text, &why).err != E_OK) {
         ctl_complain("%s.", why.text);
-        return CTL_USAGE;
+        *code = CTL_USAGE;
+        return false;
     }
-    if (o->show_text) {
-        return show_text(owner, app, text);
+    if (owner->salt != NULL) {
+        hex_encode((struct span){ owner->salt, OWNER_SALT_BYTES }, salt);
+        a.salt = salt;
     }
-    if (o->signature != NULL) {
-        return ctl_signed_read(o, claim->until_unix_s, &owner->pass) ? CTL_DONE : CTL_USAGE;
-    }
-    return ctl_sign_text(o, text, claim->until_unix_s, &owner->pass);
+    const struct ctl_text item = { .text = text, .out = &owner->pass };
+    return ctl_authorize(&a, &item, 1, code);
 }
 
 bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code) {
@@ -212,13 +154,15 @@ bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code) {
     Novakms__V1__OwnerAuthorization *out = &owner->authorization;
     struct ctl_app app;
     *code = CTL_USAGE;
-    if (!check_options(o) ||
+    if (!ctl_require_signer(o) ||
         (o->permission != NULL && !ctl_read_permission(o->permission, true, &owner->permission))) {
         return false;
     }
     *code = owner->is_cluster ? ctl_cluster_find(owner->client, &app)
                               : ctl_app_find(o, owner->client, &app);
-    *code = *code == CTL_DONE ? sign_claim(owner, &app) : *code;
+    if (*code != CTL_DONE || !sign_claim(owner, &app, code)) {
+        return false;
+    }
     novakms__v1__owner_authorization__init(out);
     out->app_id = app.id;
     out->issued_unix_ms = owner->claim.issued_unix_ms;
@@ -227,5 +171,5 @@ bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code) {
         out->permission = &owner->permission.message;
         out->scope = ctl_request_text(permission_scope_name(owner->permission.scope));
     }
-    return *code == CTL_DONE && !o->show_text;
+    return true;
 }

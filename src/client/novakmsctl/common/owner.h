@@ -5,21 +5,13 @@
 
 #include "formats/owner_claim.h"
 #include "novakms/v1/owner.pb-c.h"
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/common/authorize.h"
 
-/* An application, as a node has read it from the registry. */
-struct ctl_app {
-    uint64_t id;
-    struct wallet owner;
-    struct wallet kms_registry;
-};
 /* Looks up --app-id or, with only --dev-dir, the sample application. Prints any error. */
 enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
                            struct ctl_app *out);
 /* The same for the cluster: the id is 0, and the owner is not known. */
 enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out);
-/* Shows a text that the application's owner signs with another program. */
-void ctl_app_show_text(const struct ctl_app *app, const char *text);
 
 /* One signed request. It points into itself, so it must not move. */
 struct ctl_owner {

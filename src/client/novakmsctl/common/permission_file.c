@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the file that permit writes: the expiry in Unix seconds, except for backups the scope, and the
  * signature in hex, separated by spaces. */
+#include <stdlib.h>
+#include <sys/stat.h>
+
 #include "base/file.h"
 #include "base/text.h"
 #include "formats/permission.h"
@@ -12,7 +15,6 @@
 
 /* People type this file after signing elsewhere, so it may have quotes around the whole or either part. */
 static RC parse_permission(struct writer *buffer, struct span text, struct ctl_signed *out) {
-    struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
     struct span number = SPAN_EMPTY;
     uint64_t until_unix_s = 0;
     for (size_t i = 0; i < buffer->len; i++) { /* text borrows from it. */
@@ -27,26 +29,38 @@ static RC parse_permission(struct writer *buffer, struct span text, struct ctl_s
     } else {
         out->scope = 0;
     }
-    const char *hex_why = NULL;
-    TRY(text_read_hex(text_trim(text), &signature, &hex_why));
-    ENSURE(signature.len > 0 || text_is(text_trim(text), "0x"), MALFORMED);
-    ctl_signed_set(out, signature.len, until_unix_s);
+    ENSURE(ctl_signed_parse(text_trim(text), out), MALFORMED);
+    out->message.until = until_unix_s;
     return OK;
 }
 
-bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out) {
+static RC load(const char *path, struct ctl_signed *out, struct status *why) {
     uint8_t bytes[FILE_BYTES_MAX];
     struct writer buffer = { bytes, 0, sizeof(bytes) };
     struct span text = SPAN_EMPTY;
-    struct status why = { 0 };
-    if (file_read_text(path, &buffer, &text, &why).err != E_OK) {
-        ctl_complain("%s %s.", path, why.text);
-        return false;
-    }
+    TRY(file_read_text(path, &buffer, &text, why));
     if (parse_permission(&buffer, text, out).err != E_OK) {
-        ctl_complain("%s is not what `novakmsctl permit` writes: an expiry in Unix seconds, and a "
-                     "signature in hex.",
-                     path);
+        return FAIL(why, MALFORMED,
+                    "is not what `novakmsctl permit` writes: an expiry in Unix seconds, and a "
+                    "signature in hex");
+    }
+    return OK;
+}
+
+bool ctl_peek_permission(const char *option, struct ctl_signed *out) {
+    char *path = strndup(option, text_path(option).len);
+    struct status why;
+    struct stat file;
+    const bool is_read = path != NULL && stat(path, &file) == 0 && S_ISREG(file.st_mode) &&
+                         load(path, out, &why).err == E_OK;
+    free(path);
+    return is_read;
+}
+
+bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out) {
+    struct status why = { 0 };
+    if (load(path, out, &why).err != E_OK) {
+        ctl_complain("%s %s.", path, why.text);
         return false;
     }
     if ((out->scope != 0) != has_scope) {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
@@ -83,6 +84,11 @@ enum ctl_exit ctl_run(const struct ctl_options *o) {
     struct ctl_trust trust = { 0 };
     struct ctl_options with_trust = *o;
     with_trust.trust = &trust;
+    AUTO(ctl_request_close) struct ctl_request submitted = { 0 };
+    const enum ctl_exit prepared = ctl_signing_prepare(&with_trust, &submitted);
+    if (prepared != CTL_DONE) {
+        return prepared;
+    }
     const struct ctl_command *c = o->command;
     if (c->run != NULL) {
         return c->run(&with_trust);

@@ -71,6 +71,10 @@ static bool parse_out(const char *text, void *field) {
     return text[0] != '\0';
 }
 
+static bool parse_signer(const char *text, void *field) {
+    return ctl_append_text(text, field, CTL_SIGNER_COUNT_MAX);
+}
+
 const struct cli_option ctl_shared_options[] = {
     { "cluster", "FILE", "NOVAKMS_CLUSTER", CTL_CLUSTER_OPTIONS, cli_parse_text,
       CTL_FIELD(cluster.path), "a file",
@@ -103,6 +107,15 @@ const struct cli_option ctl_shared_options[] = {
       "The file that permit wrote for --identity's wallet." },
     { "app-id", "N", NULL, 0, cli_parse_u64, CTL_FIELD(app_id),
       "a number from 1 to 18446744073709551615", NULL },
+    { "sign-with", "PROGRAM", NULL, 0, parse_signer, CTL_FIELD(sign_with),
+      "a program, and be given at most 16 times",
+      "Sign with a program, such as 'cast wallet sign --ledger'. Repeatable, for a Safe's "
+      "owners." },
+    { "request", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(request), "a file",
+      "Only write a request to FILE, to be signed elsewhere with request sign." },
+    { "submit", "FILE", NULL, 0, parse_signer, CTL_FIELD(submit),
+      "a file, and be given at most 16 times",
+      "Use the signatures in this request. Repeatable, for copies that were signed separately." },
     { "show-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(show_text), "",
       "Only show the text to sign with another program." },
     { "issued", "N", NULL, 0, cli_parse_u64, CTL_FIELD(issued_unix_ms),
@@ -118,6 +131,7 @@ const struct cli_option ctl_shared_options[] = {
     { "until", "N", NULL, 0, cli_parse_u64, CTL_FIELD(until_unix_s), "a time in Unix seconds",
       "The expiry in the text that --signature signs." },
     { "signature", "0x...", NULL, 0, cli_parse_text, CTL_FIELD(signature), "0x and hex digits",
-      "The owner's signature of the text that the command has shown." },
+      "The owner's signature of the text that the command has shown. Separate those of a Safe's "
+      "owners by commas." },
 };
 const size_t ctl_shared_option_count = sizeof(ctl_shared_options) / sizeof(ctl_shared_options[0]);

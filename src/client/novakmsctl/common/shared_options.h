@@ -8,9 +8,12 @@
 
 /* Rows for a command's list of struct ctl_option_use. */
 /* clang-format off */
+#define CTL_SIGNING_USES \
+    { .name = "sign-with", .combines = true }, { .name = "request" }, \
+    { .name = "submit", .combines = true }, { .name = "show-text" }, { .name = "signature" }
 #define CTL_OWNER_USES \
     { .name = "app-id", .help = "Act as this application's owner, or as a delegate." }, \
-    { .name = "permission" }, { .name = "show-text" }, { .name = "issued" }, { .name = "signature" }
+    { .name = "permission" }, CTL_SIGNING_USES, { .name = "issued" }
 #define CTL_CUSTODIAN_USES \
     { .name = "identity", .help = "The file with the custodian's age identity." }, \
     { .name = "recipient" }

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Signs texts, and makes the calls that they authorize (signing.h). */
+/* Holds signatures, and makes the calls that they authorize (signing.h). */
 #include "novakmsctl/common/signing.h"
 
-#include <limits.h>
-#include <stdio.h>
 #include <time.h>
 
-#include "identity/keyfile.h"
-#include "novakmsctl/common/output.h"
+#include "base/text.h"
 
 /* The retries while a node reads the chain take about ten seconds in total. */
 #define CHAIN_RETRY_COUNT 44u
@@ -21,44 +18,12 @@ void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s) {
     out->message.signature = (ProtobufCBinaryData){ len, out->bytes };
 }
 
-bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out) {
+bool ctl_signed_parse(struct span hex, struct ctl_signed *out) {
     struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
-    bool is_read = ctl_read_signature(o, &signature);
-    ctl_signed_set(out, signature.len, until_unix_s);
-    return is_read;
-}
-
-bool ctl_can_sign(const struct ctl_options *o) {
-    return o->where.identity != NULL || o->where.dev_dir != NULL;
-}
-
-enum ctl_exit ctl_sign_text(const struct ctl_options *o, const char *text, uint64_t until_unix_s,
-                            struct ctl_signed *out) {
-    char path[PATH_MAX];
-    struct eth_signature signature = { 0 };
-    struct identity_keyfile keyfile = { 0 };
-    struct status why = { 0 };
-    int len = o->where.identity != NULL
-                  ? snprintf(path, sizeof(path), "%s", o->where.identity)
-                  : snprintf(path, sizeof(path), "%s/node.key", o->where.dev_dir);
-    if (len < 0 || (size_t)len >= sizeof(path)) {
-        ctl_complain("the path of the key file is too long.");
-        return CTL_USAGE;
-    }
-    struct rc rc = identity_keyfile_load_dev(&keyfile, path, o->where.dev_dir, &why);
-    if (rc.err == E_OK) {
-        const struct identity_signer signer = identity_keyfile_signer(&keyfile);
-        rc = signer.sign_text(signer.ctx, span_str(text), &signature);
-    }
-    identity_keyfile_close(&keyfile);
-    if (rc.err != E_OK) {
-        status_complete(&why, rc);
-        ctl_complain("%s.", why.text);
-        return CTL_OTHER;
-    }
-    memcpy(out->bytes, signature.bytes, sizeof(signature.bytes));
-    ctl_signed_set(out, sizeof(signature.bytes), until_unix_s);
-    return CTL_DONE;
+    const char *why = NULL;
+    const struct rc rc = text_read_hex(hex, &signature, &why);
+    ctl_signed_set(out, signature.len, 0);
+    return rc.err == E_OK && (signature.len > 0 || text_is(hex, "0x"));
 }
 
 ProtobufCMessage *ctl_signed_call(struct novakms *client, const struct client_raw *raw,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What all commands share that a signed text authorizes (formats/permission.h): getting the signature, and
- * making the call. One thread. */
+/* What all commands share that a signed text authorizes (formats/permission.h): the form of a signature, and
+ * making the call. authorize.h obtains the signature. One thread. */
 #pragma once
 
 #include "base/hex.h"
@@ -17,17 +17,19 @@ struct ctl_signed {
 };
 /* Points the message at the first len bytes of out->bytes. */
 void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
-/* Reads --signature. Returns false after an error message. */
-bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
+/* Decodes a signature, with an expiry of 0. An empty signature must be written as 0x, so that an unset shell
+ * variable is still an error. Returns false if it is malformed. */
+bool ctl_signed_parse(struct span hex, struct ctl_signed *out);
+/* Borrows the signature's bytes. */
+static inline struct span ctl_signed_span(const struct ctl_signed *given) {
+    return (struct span){ given->bytes, given->message.signature.len };
+}
 #define CTL_PERMISSION_LINE_BYTES (20 + 32 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
 /* Reads a file for --permission, which must have a scope if has_scope, and otherwise be for backups.
  * Returns false after an error message. */
 bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out);
-/* Signs a text with the key of --identity or, with --dev-dir, the development node's key. */
-enum ctl_exit ctl_sign_text(const struct ctl_options *o, const char *text, uint64_t until_unix_s,
-                            struct ctl_signed *out);
-/* Returns true if the options name such a key. */
-bool ctl_can_sign(const struct ctl_options *o);
+/* Returns true if the option names a regular file with a permission of any scope. Prints nothing. */
+bool ctl_peek_permission(const char *option, struct ctl_signed *out);
 
 /* Makes a call, and repeats it while the node reads the owner or a contract's verdict from the chain. Returns
  * the response, which the caller frees with protobuf_c_message_free_unpacked, or NULL with the error in

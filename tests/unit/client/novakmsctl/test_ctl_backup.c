@@ -6,6 +6,7 @@
 
 #include "novakmsctl/commands/backup/backup_pipeline.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/sign_with.h"
 #include "test.h"
 
 #define BODY_BYTES_MAX ((size_t)1024 * 1024)
@@ -80,15 +81,20 @@ enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim
     return CTL_DONE;
 }
 
-enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
-                             struct ctl_signed *out) {
+enum ctl_exit ctl_sign_with_key(const struct ctl_options *o, struct span message,
+                                struct ctl_signed *out) {
     (void)o;
-    ctl_signed_set(out, 0, claim->until_unix_s);
+    (void)message;
+    ctl_signed_set(out, 0, 0);
     return CTL_DONE;
 }
 
-void ctl_claim_show(const struct backup_claim *claim) {
-    (void)claim;
+enum ctl_exit ctl_sign_with_program(const char *program, const char *argument,
+                                    struct ctl_signed *out) {
+    (void)program;
+    (void)argument;
+    (void)out;
+    return CTL_OTHER;
 }
 
 const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,

@@ -336,7 +336,8 @@ static RC read_as_either(struct session *s) {
     const struct ctl_options *o = s->o;
     enum ctl_exit code = CTL_DONE;
     struct rc rc = read_log(s, false);
-    if (!is_denied(s) || o->audit.reader != CTL_READER_DEFAULT || o->signature != NULL) {
+    if (!is_denied(s) || o->audit.reader != CTL_READER_DEFAULT ||
+        ctl_sign_mode(o) != CTL_SIGN_KEY) {
         return rc;
     }
     AUTO(novakms_free) struct novakms_result *first = s->failure;
@@ -391,7 +392,8 @@ static enum ctl_exit follow(struct session *s) {
             continue;
         }
         code = output(s);
-        if (code == CTL_DONE && clock_mono_ms() - signed_at_ms > RESIGN_MS) {
+        if (code == CTL_DONE && ctl_signs_here(s->o) &&
+            clock_mono_ms() - signed_at_ms > RESIGN_MS) {
             signed_at_ms = clock_mono_ms();
             (void)authorize(s, &code);
         }

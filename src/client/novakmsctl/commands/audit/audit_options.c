@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "formats/audit_log.h"
 #include "novakmsctl/commands/audit/audit.h"
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/verify_input.h"
 
@@ -63,8 +64,7 @@ bool ctl_parse_audit_kinds(const char *text, void *field) {
 }
 
 bool ctl_check_audit_options(const struct ctl_options *o) {
-    const bool signs =
-        o->show_text || o->signature != NULL || o->issued_unix_ms != 0 || o->permission != NULL;
+    const bool signs = ctl_has_signing_option(o);
     if (o->file != NULL &&
         (o->audit.follow || o->out != NULL || signs || o->audit.reader != CTL_READER_DEFAULT)) {
         ctl_complain("--file takes only --signer, --json and the filters.");

@@ -46,22 +46,29 @@ struct taking {
     Novakms__V1__BackupSummary summary;
 };
 
+/* With ctl_signs_later, it only shows the text or writes the request. */
 static enum ctl_exit sign_pass(struct ctl_taker *t) {
     struct backup_claim claim;
-    if (!ctl_can_sign(t->o)) {
-        ctl_complain("backup needs the caller's key: --identity FILE.");
-        return CTL_USAGE;
-    }
-    if (t->o->permission != NULL && !ctl_read_permission(t->o->permission, false, &t->permission)) {
+    char text[BACKUP_CLAIM_BYTES];
+    if (!ctl_require_signer(t->o) ||
+        (t->o->permission != NULL &&
+         !ctl_read_permission(t->o->permission, false, &t->permission))) {
         return CTL_USAGE;
     }
     enum ctl_exit code = ctl_claim_begin(t->client, &claim);
     if (code != CTL_DONE) {
         return code;
     }
+    const struct ctl_app cluster = { .kms_registry = claim.kms_registry };
+    struct ctl_authorization a = ctl_authorization_begin(t->o, &cluster, claim.chain_id);
+    if (ctl_signs_here(t->o)) {
+        a.until_unix_s = a.issued_unix_ms / 1000 + PASS_S;
+    }
     claim.right = BACKUP_TAKE;
-    claim.until_unix_s = clock_unix_ms() / 1000 + PASS_S;
-    return ctl_claim_sign(t->o, &claim, &t->pass);
+    claim.until_unix_s = a.until_unix_s;
+    const struct ctl_text item = { .text = backup_claim_text(&claim, text), .out = &t->pass };
+    (void)ctl_authorize(&a, &item, 1, &code);
+    return code;
 }
 
 static enum ctl_exit complain(struct rc rc, struct status *why) {
@@ -540,7 +547,9 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
     }
     t->taker.o = o;
     t->taker.client = client;
-    enum ctl_exit code = o->backup.check ? run_check(&t->taker) : run_backup(t);
+    enum ctl_exit code = ctl_signs_later(o) ? sign_pass(&t->taker)
+                         : o->backup.check  ? run_check(&t->taker)
+                                            : run_backup(t);
     ctl_destination_close(&t->to);
     free(t);
     return code;

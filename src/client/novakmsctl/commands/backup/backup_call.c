@@ -67,18 +67,6 @@ enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim
     return code;
 }
 
-enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
-                             struct ctl_signed *out) {
-    char text[BACKUP_CLAIM_BYTES];
-    return ctl_sign_text(o, backup_claim_text(claim, text), claim->until_unix_s, out);
-}
-
-void ctl_claim_show(const struct backup_claim *claim) {
-    char text[BACKUP_CLAIM_BYTES];
-    (void)backup_claim_text(claim, text);
-    ctl_show_text_to_sign("KMSRegistry", text);
-}
-
 /* ---- Output ---- */
 
 static const char *age_text(uint64_t unix_ms, char text[static 32]) {

@@ -5,16 +5,11 @@
 
 #include "formats/backup_claim.h"
 #include "novakmsctl/commands/backup/backup.h"
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/common/authorize.h"
 
 /* Initializes a claim with the chain id and with KMSRegistry's address, which it asks the node
  * for. */
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim);
-/* Signs a claim with ctl_sign_text. */
-enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
-                             struct ctl_signed *out);
-/* Prints a claim's text, for signing with another program. */
-void ctl_claim_show(const struct backup_claim *claim);
 
 /* Calls a method of BackupService, after a pause that leaves the node time for other callers.
  * Returns the response, which the caller frees with protobuf_c_message_free_unpacked, or NULL with

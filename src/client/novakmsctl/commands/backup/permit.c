@@ -7,12 +7,13 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/owner.h"
 
 static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
-    char text[CTL_PERMISSION_LINE_BYTES];
+    static char text[CTL_PERMISSION_LINE_BYTES]; /* Too large for the stack. */
     const struct span signature = { given->bytes, given->message.signature.len };
     char *hex =
         text + snprintf(text, sizeof(text), "%" PRIu64 " %s%s0x", given->message.until,
@@ -31,21 +32,6 @@ static enum ctl_exit print_permission(const struct ctl_options *o, const struct 
     }
     return ctl_json_print(json_pack("{s:s#,s:o}", "permission", text, (int)line.len - 1, "until",
                                     ctl_json_u64(given->message.until)));
-}
-
-static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_app *app,
-                               const char *text, uint64_t until_unix_s) {
-    if (o->json) {
-        return ctl_json_print(
-            json_pack("{s:s,s:o}", "text", text, "until", ctl_json_u64(until_unix_s)));
-    }
-    ctl_app_show_text(app, text);
-    printf("Nothing is written yet. Repeat this command with --until %" PRIu64
-           " --signature 0x... to write\nthe file for --permission. It holds the line \"%" PRIu64
-           " %s%s0x...\".\n",
-           until_unix_s, until_unix_s, permission_scope_name(o->backup.scope),
-           o->backup.scope == 0 ? "" : " ");
-    return CTL_DONE;
 }
 
 static bool read_terms(const struct ctl_options *o, struct permission *out) {
@@ -70,20 +56,77 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
     return false;
 }
 
-/* Finds the application that the permission is for. For the cluster, it only sets kms_registry. */
+static bool is_development_node(struct novakms *client) {
+    const Novakms__V1__GetRotationRequest request = NOVAKMS__V1__GET_ROTATION_REQUEST__INIT;
+    const struct client_raw raw = { .service = &novakms__v1__rotation_service__descriptor,
+                                    .method = "GetRotation",
+                                    .request = &request.base };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    ProtobufCMessage *response = ctl_signed_call(client, &raw, &result);
+    if (response == NULL) {
+        return false;
+    }
+    const bool is_development =
+        ((const Novakms__V1__GetRotationResponse *)response)->is_development != 0;
+    protobuf_c_message_free_unpacked(response, NULL);
+    return is_development;
+}
+
+/* Finds the application that the permission is for. A development node has no contracts, and is its cluster's
+ * owner. */
 static enum ctl_exit find_subject(const struct ctl_options *o, struct novakms *client,
                                   struct ctl_app *out) {
-    if (o->app_id != 0 || (o->backup.scope & ~PERMISSION_OF_CLUSTER) != 0) {
-        return ctl_app_find(o, client, out);
+    const bool is_app = o->app_id != 0 || (o->backup.scope & ~PERMISSION_OF_CLUSTER) != 0;
+    enum ctl_exit code = is_app ? ctl_app_find(o, client, out) : ctl_cluster_find(client, out);
+    out->owner_is_key = code == CTL_DONE && o->where.rpc_url == NULL && is_development_node(client);
+    if (out->owner_is_key && !is_app) {
+        AUTO(novakms_free) struct novakms_result *result = NULL;
+        code = novakms_status(client, NULL, &result) == NOVAKMS_OK ? CTL_DONE : ctl_report(result);
+        memcpy(out->owner.bytes, result->node.wallet, WALLET_BYTES);
     }
-    return ctl_cluster_find(client, out);
+    return code;
+}
+
+/* Returns true if the same key has signed both permissions for this delegate. */
+static bool is_renewal(struct permission permission, const struct ctl_signed *given,
+                       const struct ctl_signed *former) {
+    const struct ctl_signed *const both[] = { given, former };
+    struct wallet signers[2];
+    for (size_t i = 0; i < 2; i++) {
+        char text[PERMISSION_TEXT_BYTES];
+        permission.until_unix_s = both[i]->message.until;
+        permission.scope = both[i]->scope;
+        if (!ctl_recover_signer(permission_text(&permission, text), ctl_signed_span(both[i]),
+                                &signers[i])) {
+            return false;
+        }
+    }
+    return wallet_equal(&signers[0], &signers[1]);
+}
+
+/* Without the chain, the owner or its verdict is not known. Such a signature must not replace a working file. */
+static bool may_write_unverified(const struct ctl_options *o, const struct permission *permission,
+                                 const struct ctl_signed *given) {
+    struct ctl_signed former = { 0 };
+    if (o->out == NULL || !ctl_peek_permission(o->out, &former)) {
+        ctl_warn("warning: the signature is not checked, which needs the chain (--rpc-url). Try "
+                 "the permission before you rely on it.");
+        return true;
+    }
+    if (is_renewal(*permission, given, &former)) {
+        return true;
+    }
+    ctl_complain("the signature cannot be checked without the chain, so %s is not replaced. Add a "
+                 "working --rpc-url, or write to a new file.",
+                 o->out);
+    return false;
 }
 
 enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
     struct permission permission = { .chain_id = client_chain_id(client),
                                      .scope = o->backup.scope };
     struct ctl_app app = { 0 };
-    struct ctl_signed given;
+    struct ctl_signed given = { .scope = o->backup.scope };
     char text[PERMISSION_TEXT_BYTES];
     enum ctl_exit code = find_subject(o, client, &app);
     if (code != CTL_DONE) {
@@ -94,13 +137,14 @@ enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
     }
     permission.kms_registry = app.kms_registry;
     permission.app_id = app.id;
-    (void)permission_text(&permission, text);
-    if (o->signature != NULL) {
-        code = ctl_signed_read(o, permission.until_unix_s, &given) ? CTL_DONE : CTL_USAGE;
-    } else if (ctl_can_sign(o)) {
-        code = ctl_sign_text(o, text, permission.until_unix_s, &given);
-    } else {
-        return show_text(o, &app, text, permission.until_unix_s);
+    struct ctl_authorization a = ctl_authorization_begin(o, &app, permission.chain_id);
+    a.until_unix_s = permission.until_unix_s;
+    a.is_stored = true;
+    const struct ctl_text item = { .text = permission_text(&permission, text), .out = &given };
+    if (!ctl_authorize(&a, &item, 1, &code)) {
+        return code;
     }
-    return code == CTL_DONE ? print_permission(o, &given) : code;
+    return a.is_verified || may_write_unverified(o, &permission, &given)
+               ? print_permission(o, &given)
+               : CTL_OTHER;
 }

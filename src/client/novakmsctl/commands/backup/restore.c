@@ -36,7 +36,6 @@ struct restoring {
     const struct ctl_options *o;
     struct novakms *client;
     const char *path;
-    const char *signature;      /* This file's part of --signature, or NULL. */
     struct backup_file file;    /* Without --salvage. */
     struct ctl_salvage salvage; /* With it. */
     const struct backup_header *header;
@@ -53,6 +52,7 @@ struct restoring {
     uint64_t apart_ms_max; /* 0: the node restores only one file. */
     Novakms__V1__BackupSummary summary;
     struct backup_claim claim;
+    char text[BACKUP_CLAIM_BYTES];
     struct ctl_signed pass;
     uint8_t id[RESTORE_ID_BYTES];
 };
@@ -185,9 +185,6 @@ static enum ctl_exit begin_claim(struct restoring *r) {
     }
     r->claim.right = BACKUP_RESTORE;
     r->claim.terms.is_salvage = r->o->backup.salvage;
-    r->claim.terms.nonce = r->o->backup.nonce;
-    /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
-    r->claim.until_unix_s = (clock_unix_ms() / 1000 / DAY_S + 2) * DAY_S;
     return code;
 }
 
@@ -301,6 +298,11 @@ static enum ctl_exit show(struct restoring *r) {
     return code;
 }
 
+/* --signature without --until does not say which text it signs. */
+static bool is_text_unknown(const struct ctl_options *o) {
+    return o->signature != NULL && o->until_unix_s == 0;
+}
+
 /* A signature that was made yesterday has yesterday's expiry. */
 static enum ctl_exit show_on_old_node(struct restoring *r) {
     if (!r->is_old_node) {
@@ -309,7 +311,7 @@ static enum ctl_exit show_on_old_node(struct restoring *r) {
     struct novakms_result *result = NULL;
     bool is_held = false;
     bool is_answered = ask_summary(r, &result, &is_held);
-    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED && r->o->signature != NULL) {
+    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED && is_text_unknown(r->o)) {
         r->pass.message.until -= DAY_S;
         is_answered = ask_summary(r, &result, &is_held);
     }
@@ -320,26 +322,18 @@ static enum ctl_exit show_on_old_node(struct restoring *r) {
 
 /* ---- The owner's decision ---- */
 
-static enum ctl_exit show_text(struct restoring *r) {
-    char text[BACKUP_CLAIM_BYTES];
-    (void)backup_claim_text(&r->claim, text);
-    if (r->o->json && !r->is_shown) {
-        return ctl_json_print(json_pack("{s:s}", "text", text));
+/* The caller owns the details. */
+static struct ctl_text text_to_sign(struct restoring *r) {
+    struct ctl_text item = { .text = backup_claim_text(&r->claim, r->text),
+                             .out = &r->pass,
+                             .label = has_several(r->o) ? r->path : NULL };
+    if (r->is_shown) {
+        item.details = json_pack(
+            "{s:{s:o,s:o,s:o},s:o*}", "backup", "unix_ms", ctl_json_u64(r->summary.unix_ms), "apps",
+            ctl_json_u64(r->summary.apps), "records", ctl_json_u64(r->summary.records), "file",
+            item.label == NULL ? NULL : ctl_json_text(item.label));
     }
-    if (r->o->json) {
-        return print_json(r, json_pack("{s:s,s:{s:o,s:o,s:o}}", "text", text, "backup", "unix_ms",
-                                       ctl_json_u64(r->summary.unix_ms), "apps",
-                                       ctl_json_u64(r->summary.apps), "records",
-                                       ctl_json_u64(r->summary.records)));
-    }
-    print_name(r, stdout);
-    ctl_claim_show(&r->claim);
-    if (!r->claim.terms.has_more) {
-        printf("Nothing is restored yet. Repeat this command with --signature %s.\n",
-               has_several(r->o) ? "0x...,0x..., in the order of these texts"
-                                 : "0x... to restore the backup");
-    }
-    return CTL_DONE;
+    return item;
 }
 
 /* Returns false after an error message. */
@@ -351,28 +345,15 @@ static bool fill_random(uint8_t *bytes, size_t len) {
     return ok;
 }
 
-static enum ctl_exit sign(struct restoring *r) {
-    uint64_t *nonce = &r->claim.terms.nonce;
-    if (r->o->signature != NULL) {
-        struct ctl_options own = *r->o;
-        own.signature = r->signature;
-        return ctl_signed_read(&own, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
-    }
-    if (*nonce == 0 && !fill_random((uint8_t *)nonce, sizeof(*nonce))) {
-        return CTL_OTHER;
-    }
-    return ctl_claim_sign(r->o, &r->claim, &r->pass);
-}
-
 static enum ctl_exit confirm(const struct ctl_options *o) {
     const bool is_yes = o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
     return is_yes ? CTL_DONE : CTL_OTHER;
 }
 
-/* --signature does not say which text it signs. Moves on to the next candidate: yesterday's text, then the
- * same two of version 1. Returns false after the last. */
+/* Moves on to the next candidate: yesterday's text, then the same two of version 1. Returns false after the
+ * last. */
 static bool try_another_text(struct restoring *r) {
-    if (r->o->signature == NULL || r->is_old_node) {
+    if (!is_text_unknown(r->o) || r->is_old_node) {
         return false;
     }
     if (r->pass.message.until == r->claim.until_unix_s) {
@@ -555,7 +536,6 @@ static enum ctl_exit restore(struct restoring *r) {
 struct files {
     struct restoring *at[CTL_OPERAND_COUNT_MAX];
     size_t count;
-    char *signatures; /* A copy of --signature, split at its commas. */
 };
 
 static void files_close(struct files *files) {
@@ -563,7 +543,6 @@ static void files_close(struct files *files) {
         restoring_close(files->at[i]);
         free(files->at[i]);
     }
-    free(files->signatures);
 }
 
 static enum ctl_exit add_file(struct files *files, const struct ctl_options *o,
@@ -576,7 +555,6 @@ static enum ctl_exit add_file(struct files *files, const struct ctl_options *o,
     r->o = o;
     r->client = client;
     r->path = o->operands[files->count];
-    r->signature = o->signature;
     files->at[files->count++] = r;
     if (files->count > 1 && strcmp(r->path, "-") != 0 && access(r->path, F_OK) != 0) {
         ctl_complain(
@@ -631,20 +609,33 @@ static enum ctl_exit order_files(struct files *files) {
     return CTL_DONE;
 }
 
-static enum ctl_exit split_signatures(struct files *files, const char *list) {
-    files->signatures = strdup(list);
-    char *rest = files->signatures;
-    size_t count = 0;
-    for (; count < files->count && rest != NULL; count++) {
-        files->at[count]->signature = strsep(&rest, ",");
+/* Returns true if all files' texts are signed. */
+static bool sign(const struct files *files, const struct ctl_options *o, enum ctl_exit *code) {
+    const struct backup_claim *first = &files->at[0]->claim;
+    const struct ctl_app cluster = { .kms_registry = first->kms_registry };
+    struct ctl_authorization a = ctl_authorization_begin(o, &cluster, first->chain_id);
+    struct ctl_text texts[CTL_OPERAND_COUNT_MAX] = { 0 };
+    uint64_t nonce = o->backup.nonce;
+    if (o->request != NULL || o->submitted != NULL) {
+        nonce = nonce != 0 ? nonce : a.issued_unix_ms; /* A text works only once. */
+    } else if (o->until_unix_s == 0) {
+        /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
+        a.until_unix_s = (a.issued_unix_ms / 1000 / DAY_S + 2) * DAY_S;
     }
-    if (count < files->count || rest != NULL) {
-        ctl_complain(
-            "--signature needs %zu signatures, separated by commas, in the order of the texts.",
-            files->count);
-        return CTL_USAGE;
+    if (nonce == 0 && ctl_signs_here(o) && !fill_random((uint8_t *)&nonce, sizeof(nonce))) {
+        *code = CTL_OTHER;
+        return false;
     }
-    return CTL_DONE;
+    for (size_t i = 0; i < files->count; i++) {
+        files->at[i]->claim.terms.nonce = nonce;
+        files->at[i]->claim.until_unix_s = a.until_unix_s;
+        texts[i] = text_to_sign(files->at[i]);
+    }
+    const bool is_signed = ctl_authorize(&a, texts, files->count, code);
+    for (size_t i = 0; i < files->count; i++) {
+        json_decref(texts[i].details);
+    }
+    return is_signed;
 }
 
 static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
@@ -665,18 +656,16 @@ static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
                  "none can be added once the cluster serves.");
         return CTL_DONE;
     }
-    code = order_files(files);
-    return code == CTL_DONE && o->signature != NULL ? split_signatures(files, o->signature) : code;
+    return order_files(files);
 }
 
 enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
     AUTO(files_close) struct files files = { 0 };
     enum ctl_exit code = prepare(&files, o, client);
-    if (code == CTL_DONE && o->signature == NULL && !ctl_can_sign(o)) {
-        return for_each(&files, show_text);
+    if (code != CTL_DONE || !sign(&files, o, &code)) {
+        return code;
     }
-    code = code == CTL_DONE ? for_each(&files, sign) : code;
-    code = code == CTL_DONE ? for_each(&files, show_on_old_node) : code;
+    code = for_each(&files, show_on_old_node);
     code = code == CTL_DONE ? confirm(o) : code;
     return code == CTL_DONE ? for_each(&files, restore) : code;
 }

@@ -4,6 +4,7 @@
 #include "formats/permission.h"
 #include "novakmsctl/commands/backup/backup.h"
 #include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/shared_options.h"
 
 static bool parse_scope(const char *text, void *field) {
@@ -26,10 +27,8 @@ static const struct cli_option options[] = {
 };
 
 static const struct ctl_option_use backup_options[] = {
-    { .name = "permission" },
-    { .name = "check" },
-    { .name = "unproven" },
-    { 0 },
+    { .name = "permission" }, { .name = "check" }, { .name = "unproven" },
+    CTL_SIGNING_USES,         { .name = "until" }, { 0 },
 };
 
 static const struct ctl_option_use restore_options[] = {
@@ -40,7 +39,8 @@ static const struct ctl_option_use restore_options[] = {
     { .name = "salvage" },
     { .name = "yes" },
     { .name = "nonce" },
-    { .name = "signature" },
+    CTL_SIGNING_USES,
+    { .name = "until" },
     { 0 },
 };
 
@@ -51,8 +51,8 @@ static const struct ctl_option_use permit_options[] = {
     { .name = "ttl",
       .help = "The permission expires after TIME. Default 90d, which is the maximum." },
     { .name = "out" },
+    CTL_SIGNING_USES,
     { .name = "until" },
-    { .name = "signature" },
     { 0 },
 };
 
@@ -67,6 +67,7 @@ static const struct ctl_command commands[] = {
         .example = "backup kms.backup --identity backup.key --permission backup.permission",
         .options = backup_options,
         .option_sets = CTL_CALLER_OPTIONS,
+        .check = ctl_check_until,
         .call = ctl_backup,
         .identity = CTL_IDENTITY_SIGNS,
     },

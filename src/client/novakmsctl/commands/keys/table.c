@@ -4,6 +4,7 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/commands/keys/named_key_options.h"
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/common/shared_options.h"
 
@@ -41,8 +42,7 @@ static const struct cli_option options[] = {
     "of the master secret."
 
 static enum ctl_exit run_as_app_or_owner(const struct ctl_options *o) {
-    const bool is_owner = o->app_id != 0 || o->show_text || o->signature != NULL ||
-                          o->issued_unix_ms != 0 || o->permission != NULL;
+    const bool is_owner = o->app_id != 0 || ctl_has_signing_option(o);
     return is_owner ? ctl_run_call(o, ctl_owner_key, CTL_IDENTITY_SIGNS)
                     : ctl_run_call(o, o->command->call, CTL_IDENTITY_CALLS);
 }

@@ -10,7 +10,9 @@
 #include "base/text.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/key.h"
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/command.h"
+#include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/trust.h"
 
@@ -517,16 +519,13 @@ static struct ctl_node *find_held(struct ctl_nodes *nodes) {
 
 /* Builds the text locally, because a wallet must never sign untrusted text with
  * NOVAKMS_SIGN_PREFIX. */
-static void write_text(const struct ctl_options *o, const recovery_state *state,
+static void write_text(const struct ctl_authorization *a, const recovery_state *state,
                        char text[static TEXT_BYTES]) {
     char hold[HEX_TEXT_BYTES(HOLD_BYTES)];
     char wallet[WALLET_TEXT_BYTES];
-    struct wallet registry;
-    memcpy(registry.bytes, state->kms_registry.data, WALLET_BYTES);
     hex_encode((struct span){ state->hold_id.data, HOLD_BYTES }, hold);
-    (void)snprintf(text, TEXT_BYTES, NOVAKMS_SIGN_PREFIX "Resume:v1:%" PRIu64 ":%s:%s",
-                   o->where.chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->where.chain_id,
-                   wallet_format(&registry, wallet), hold);
+    (void)snprintf(text, TEXT_BYTES, NOVAKMS_SIGN_PREFIX "Resume:v1:%" PRIu64 ":%s:%s", a->chain_id,
+                   wallet_format(&a->app.kms_registry, wallet), hold);
 }
 
 /* A node may have part of the data: from a member that was lost, or from an interrupted restore. Returns the
@@ -554,54 +553,65 @@ static void print_data(const Novakms__V1__HeldData *data) {
     }
 }
 
-/* Takes ownership of the object. */
-static enum ctl_exit print_with_data(json_t *object, const Novakms__V1__HeldData *data) {
-    if (data != NULL &&
-        (json_object_set_new(object, "apps", ctl_json_u64(data->apps)) != 0 ||
-         json_object_set_new(object, "records", ctl_json_u64(data->records)) != 0)) {
-        json_decref(object);
-        object = NULL;
-    }
-    return ctl_json_print(object);
+static json_t *data_json(const Novakms__V1__HeldData *data) {
+    return data == NULL ? json_object()
+                        : json_pack("{s:o,s:o}", "apps", ctl_json_u64(data->apps), "records",
+                                    ctl_json_u64(data->records));
 }
 
-static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_nodes *nodes,
-                               const recovery_state *state) {
-    char text[TEXT_BYTES];
-    write_text(o, state, text);
-    if (o->json) {
-        return print_with_data(json_pack("{s:s}", "text", text), find_most_data(nodes));
-    }
+static void explain_loss(const struct ctl_nodes *nodes, const recovery_state *state) {
     if (state->takeover_loss[0] != '\0') {
         printf("This accepts that the takeover loses data (");
         ctl_print_text(stdout, state->takeover_loss);
-        printf("); /status lists it by application. ");
-        ctl_show_text_to_sign("KMSRegistry", text);
-        printf(
-            "and `novakmsctl recovery resume --signature 0x...` then lets the takeover finish.\n");
-        return CTL_DONE;
+        printf("), and lets it finish; /status lists the loss by application.\n\n");
+        return;
     }
     print_data(find_most_data(nodes));
     (void)print_unfinished_restore(nodes);
-    printf("Resume only if there is no backup to restore. ");
-    ctl_show_text_to_sign("KMSRegistry", text);
-    printf(
-        "Then `novakmsctl recovery resume --signature 0x...` serves that data, and reports every "
-        "other key as absent.\n");
-    return CTL_DONE;
+    printf("Resume only if there is no backup to restore. The cluster then serves that data, and "
+           "reports\nevery other key as absent.\n\n");
 }
 
-static enum ctl_exit send_signature(const struct ctl_options *o, struct ctl_nodes *nodes,
-                                    struct ctl_node *node) {
-    uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
-    struct writer signature = { bytes, 0, sizeof(bytes) };
+/* Returns true if *out is the owner's signature. */
+static bool sign_resume(const struct ctl_options *given, const struct ctl_nodes *nodes,
+                        const struct ctl_node *node, struct ctl_signed *out, enum ctl_exit *code) {
+    const recovery_state *state = ctl_node_recovery(node);
+    struct ctl_options o = *given;
+    struct ctl_app cluster = { 0 };
+    char text[TEXT_BYTES];
+    if (!o.names_identity) { /* Without options, this command only shows the text. */
+        o.where.identity = NULL;
+        o.where.dev_dir = NULL;
+    }
+    if (!o.json && (ctl_signs_later(&o) || ctl_signs_here(&o))) {
+        explain_loss(nodes, state);
+    }
+    if (ctl_signs_here(&o) && !o.yes &&
+        !ctl_input_confirm("Accept the loss of data?", "nothing was changed")) {
+        *code = CTL_OTHER;
+        return false;
+    }
+    memcpy(cluster.kms_registry.bytes, state->kms_registry.data, WALLET_BYTES);
+    struct ctl_authorization a =
+        ctl_authorization_begin(&o, &cluster, client_chain_id(node->client));
+    a.until_unix_s = 0;
+    write_text(&a, state, text);
+    json_auto_t *details = data_json(find_most_data(nodes));
+    const struct ctl_text item = { .text = text, .out = out, .details = details };
+    return ctl_authorize(&a, &item, 1, code);
+}
+
+static enum ctl_exit resume(const struct ctl_options *o, struct ctl_nodes *nodes,
+                            struct ctl_node *node) {
     Novakms__V1__ResumeRequest request = NOVAKMS__V1__RESUME_REQUEST__INIT;
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
-    if (!ctl_read_signature(o, &signature)) {
-        return CTL_USAGE;
+    struct ctl_signed pass;
+    enum ctl_exit code = CTL_DONE;
+    if (!sign_resume(o, nodes, node, &pass, &code)) {
+        return code;
     }
     request.hold_id = ctl_node_recovery(node)->hold_id;
-    request.signature = (ProtobufCBinaryData){ signature.len, bytes };
+    request.signature = pass.message.signature;
     ctl_node_call(nodes, node, "Resume", &request.base, &answer);
     /* The node may have to ask the owner's contract first. */
     for (unsigned i = 0;
@@ -615,7 +625,7 @@ static enum ctl_exit send_signature(const struct ctl_options *o, struct ctl_node
         return ctl_answer_report(&answer);
     }
     if (o->json) {
-        return print_with_data(json_object(), find_most_data(nodes));
+        return ctl_json_print(data_json(find_most_data(nodes)));
     }
     if (ctl_node_recovery(node)->takeover_loss[0] != '\0') {
         printf("the loss is accepted\n");
@@ -635,6 +645,5 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
     if (node == NULL) {
         return CTL_OTHER;
     }
-    return o->signature == NULL ? show_text(o, nodes, ctl_node_recovery(node))
-                                : send_signature(o, nodes, node);
+    return resume(o, nodes, node);
 }

@@ -56,7 +56,9 @@ static const struct ctl_option_use recovery_give_options[] = {
 };
 
 static const struct ctl_option_use recovery_resume_options[] = {
-    { .name = "signature" },
+    { .name = "identity", .help = "Sign with this key file. The variable is ignored." },
+    CTL_SIGNING_USES,
+    { .name = "yes" },
     { 0 },
 };
 
@@ -118,7 +120,7 @@ static const struct ctl_command commands[] = {
         .operands = "",
         .roles = CTL_ROLE_OPERATOR,
         .help = "After a recovery without a backup: serve data again, accepting the loss.",
-        .example = "recovery resume --signature \"$SIGNATURE\"",
+        .example = "recovery resume --request resume.request",
         .options = recovery_resume_options,
         .option_sets = CTL_CONNECTION_OPTIONS,
         .ask = ctl_recovery_resume,

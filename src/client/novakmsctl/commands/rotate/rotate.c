@@ -49,10 +49,6 @@ static bool check_options(const struct ctl_options *o) {
         ctl_complain(
             "--generation is the generation to rotate to: 1 or more, and not with --status, "
             "--abandon or --skip.");
-    } else if (o->signature != NULL && o->show_text) {
-        ctl_complain("--show-text and --signature exclude each other.");
-    } else if ((o->signature != NULL) != (o->until_unix_s != 0)) {
-        ctl_complain("--signature and --until go together, as the command has printed them.");
     } else if (o->rotate.skip != NULL && o->permission != NULL) {
         ctl_complain("only KMSRegistry's owner can skip an entry; a permission does not allow it.");
     } else {
@@ -254,8 +250,9 @@ static enum ctl_exit rotate(struct run *run) {
             return code;
         }
         code = survey(run);
-    } else if (o->show_text) {
-        return show_status(run); /* Only the start needs a signature. */
+    } else if (o->show_text || o->request != NULL) {
+        ctl_warn("there is nothing to sign: only the start of a rotation needs a signature.");
+        return show_status(run);
     }
     return code == CTL_DONE ? watch(run) : code;
 }
@@ -303,8 +300,10 @@ enum ctl_exit ctl_rotate(const struct ctl_options *o, struct ctl_nodes *nodes) {
     if (o->rotate.status_only) {
         return show_status(&run);
     }
-    if (o->show_text && run.state.view->is_development) {
-        ctl_complain("a development node needs no signature; leave out --show-text.");
+    if ((o->show_text || o->request != NULL || o->submitted != NULL) &&
+        run.state.view->is_development) {
+        ctl_complain("a development node needs no signature; leave out --show-text, --request and "
+                     "--submit.");
         return CTL_USAGE;
     }
     if (o->rotate.skip != NULL) {

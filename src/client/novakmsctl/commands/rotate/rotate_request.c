@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "formats/permission.h"
@@ -15,10 +14,6 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/owner.h"
 
-/* How long a text is valid if this program signs it, and if another does. The node's clock may be a minute
- * behind. */
-#define OWN_PASS_S 3600u
-#define SHOWN_PASS_S (PASS_S_MAX - 60u)
 /* A node reads the owner and every version from the chain before it prepares. This allows a minute. */
 #define RETRY_COUNT 240u
 #define RETRY_MS 250L
@@ -40,61 +35,41 @@ struct request {
     char *scope_field;
 };
 
-static enum ctl_exit show_text(const struct request *r, const char *text) {
-    if (r->o->json) {
-        return ctl_json_print(
-            json_pack("{s:s,s:o}", "text", text, "until", ctl_json_u64(r->claim.until_unix_s)));
-    }
-    ctl_show_text_to_sign("KMSRegistry", text);
-    printf("Nothing is done yet. Within 2 days, repeat this command%s with these options:\n\n"
-           "    --until %" PRIu64 " --signature 0x...\n",
-           r->o->show_text ? " without --show-text and" : "", r->claim.until_unix_s);
-    return CTL_DONE;
-}
-
-static bool is_shown(const struct request *r) {
-    const bool can_sign = r->o->signature != NULL || ctl_can_sign(r->o);
-    return !r->state->view->is_development && (r->o->show_text || !can_sign);
-}
-
-/* Completes the claim, and signs it or shows its text. */
-static enum ctl_exit sign(struct request *r) {
+/* Completes the claim, and returns true if it is signed. */
+static bool sign(struct request *r, enum ctl_exit *code) {
     const struct ctl_options *o = r->o;
     char text[ROTATION_CLAIM_BYTES];
-    r->claim.chain_id = client_chain_id(r->state->lead->client);
-    memcpy(r->claim.kms_registry.bytes, r->state->view->kms_registry.data, WALLET_BYTES);
-    r->claim.until_unix_s =
-        o->signature != NULL ? o->until_unix_s
-                             : clock_unix_ms() / 1000 + (is_shown(r) ? SHOWN_PASS_S : OWN_PASS_S);
-    (void)rotation_claim_text(&r->claim, text);
-    if (is_shown(r)) {
-        return show_text(r, text);
-    }
+    struct ctl_app cluster = { 0 };
+    memcpy(cluster.kms_registry.bytes, r->state->view->kms_registry.data, WALLET_BYTES);
+    struct ctl_authorization a =
+        ctl_authorization_begin(o, &cluster, client_chain_id(r->state->lead->client));
+    r->claim.chain_id = a.chain_id;
+    r->claim.kms_registry = cluster.kms_registry;
+    r->claim.until_unix_s = a.until_unix_s;
     if (o->permission != NULL) {
         if (!ctl_read_permission(o->permission, true, &r->permission)) {
-            return CTL_USAGE;
+            *code = CTL_USAGE;
+            return false;
         }
         r->permission_field = &r->permission.message;
         r->scope_field = ctl_request_text(permission_scope_name(r->permission.scope));
     }
     r->pass_field = &r->pass.message;
-    if (o->signature != NULL) {
-        return ctl_signed_read(o, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
-    }
-    return ctl_sign_text(o, text, r->claim.until_unix_s, &r->pass);
+    const struct ctl_text item = { .text = rotation_claim_text(&r->claim, text), .out = &r->pass };
+    return ctl_authorize(&a, &item, 1, code);
 }
 
-/* Returns true if the request's fields are set. A signature from another program is confirmation enough. */
+/* Returns true if the request's fields are set. A signature that was made elsewhere is confirmation enough. */
 static bool authorize(struct request *r, const char *question, enum ctl_exit *code) {
+    const bool is_development = r->state->view->is_development;
+    const bool asks = is_development ? r->o->signature == NULL : ctl_signs_here(r->o);
     r->scope_field = ctl_request_text("");
     *code = CTL_DONE;
-    if (!r->o->yes && r->o->signature == NULL && !is_shown(r) &&
-        !ctl_input_confirm(question, "nothing was changed")) {
+    if (asks && !r->o->yes && !ctl_input_confirm(question, "nothing was changed")) {
         *code = CTL_OTHER;
-    } else if (!r->state->view->is_development) {
-        *code = sign(r);
+        return false;
     }
-    return *code == CTL_DONE && !is_shown(r);
+    return is_development || sign(r, code);
 }
 
 /* Standard output is reserved for the JSON object. */

@@ -2,6 +2,7 @@
 /* The commands for the rotation of the master secret: their options, help and examples. */
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/rotate/rotate.h"
+#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/shared_options.h"
 
 static const struct cli_option options[] = {
@@ -21,9 +22,8 @@ static const struct ctl_option_use rotate_options[] = {
     { .name = "yes" },
     { .name = "safe-file" },
     { .name = "permission" },
-    { .name = "show-text" },
+    CTL_SIGNING_USES,
     { .name = "until" },
-    { .name = "signature" },
     { 0 },
 };
 
@@ -37,6 +37,7 @@ static const struct ctl_command commands[] = {
         .options = rotate_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .details = "To rotate a named key, use key rotate.",
+        .check = ctl_check_until,
         .ask = ctl_rotate,
     },
 };

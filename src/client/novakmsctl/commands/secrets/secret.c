@@ -251,13 +251,19 @@ static RC hash_values(struct batch *batch) {
 }
 
 static enum ctl_exit salt_values(struct batch *batch, const struct ctl_options *o) {
-    if ((o->secrets.salt != NULL) != (o->signature != NULL) ||
-        (o->secrets.salt != NULL &&
-         hex_decode(text_setting(o->secrets.salt), batch->salt, OWNER_SALT_BYTES).err != E_OK)) {
+    const char *given = o->secrets.salt;
+    const bool is_submitted = ctl_sign_mode(o) == CTL_SIGN_SUBMIT;
+    if ((given != NULL) != (ctl_sign_mode(o) == CTL_SIGN_GIVEN) ||
+        (given != NULL &&
+         hex_decode(text_setting(given), batch->salt, OWNER_SALT_BYTES).err != E_OK)) {
         ctl_complain("--signature and --salt go together, as --show-text has printed them.");
         return CTL_USAGE;
     }
-    struct rc rc = o->secrets.salt == NULL ? random_bytes(batch->salt, OWNER_SALT_BYTES) : OK;
+    if (is_submitted && !ctl_read_salt(o, batch->salt, OWNER_SALT_BYTES)) {
+        return CTL_USAGE;
+    }
+    struct rc rc =
+        given == NULL && !is_submitted ? random_bytes(batch->salt, OWNER_SALT_BYTES) : OK;
     rc = rc.err == E_OK ? hash_values(batch) : rc;
     if (rc.err != E_OK) {
         ctl_complain("the text to sign could not be made: %s.", err_text(rc.err));

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes one signature of a personal message (EIP-191), with a key file or with another program. Both
+ * functions print any error. One thread. */
+#pragma once
+
+#include "novakmsctl/common/signing.h"
+
+/* Signs with the key of --identity or, with --dev-dir, the development node's key. */
+enum ctl_exit ctl_sign_with_key(const struct ctl_options *o, struct span message,
+                                struct ctl_signed *out);
+/* Splits `program` into words at spaces outside quotes, and runs it without a shell, with `argument` as the
+ * last word. The last line of its output is the signature. There is no timeout, because it may wait for a person. */
+enum ctl_exit ctl_sign_with_program(const char *program, const char *argument,
+                                    struct ctl_signed *out);
