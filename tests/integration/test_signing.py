@@ -189,7 +189,7 @@ def test_a_safes_owners_sign_in_every_way(site: Site) -> None:
     twice = site.ctl(*words, "--submit", "a", "--submit", "a", code=PERMISSION)
     assert "only 1 of the 2" in twice.stderr
     sign(site.state["sample_app"]["key_file"], "a", code=PERMISSION)
-    for first, second in "ab", "ba", "ca":
+    for first, second in ("a", "b"), ("b", "a"), ("c", "a"):
         site.ctl(*words, "--submit", first, "--submit", second)
     site.ctl(*words, "--submit", "a", "--identity", site.keys[2])
     site.ctl(*words, *site.owners)
