@@ -168,7 +168,9 @@ static bool pass_check(struct rpc_call *call, bool is_recheck) {
     struct rpc_session *s = call->session;
     struct rpc_worker *w = s->worker;
     const struct rpc_authority *authority = &w->cfg.authority;
-    if (w->cfg.services[call->method->service_idx].is_public) {
+    const struct rpc_service *service = &w->cfg.services[call->method->service_idx];
+    if (service->rules != NULL ? service->rules[call->method->method_idx].is_public
+                               : service->is_public) {
         return true;
     }
     if (!s->has_wallet) {
@@ -377,9 +379,9 @@ const struct tls *rpc_call_tls(const struct rpc_call *call) {
     return conn == NULL ? NULL : net_conn_tls(conn);
 }
 
-const ProtobufCServiceDescriptor *rpc_call_service(const struct rpc_call *call) {
+const void *rpc_call_rule(const struct rpc_call *call) {
     const struct rpc_worker *w = call->session->worker;
-    return w->cfg.services[call->method->service_idx].service->descriptor;
+    return w->cfg.services[call->method->service_idx].rules[call->method->method_idx].ctx;
 }
 
 void *rpc_call_context(const struct rpc_call *call) {

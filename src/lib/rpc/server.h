@@ -27,7 +27,7 @@
 #define RPC_WORKER_COUNT_MAX 8u
 /* Includes the plain port's worker, which comes last. */
 #define RPC_WORKER_IDX_COUNT (RPC_WORKER_COUNT_MAX + 1u)
-#define RPC_SERVICE_COUNT_MAX 12u
+#define RPC_SERVICE_COUNT_MAX 24u
 #define RPC_CALLS_IN_FLIGHT_MAX 256u
 #define RPC_TIMEOUT_DEFAULT_MS 10000u
 #define RPC_TIMEOUT_MAX_MS 300000u
@@ -38,12 +38,20 @@ struct rpc_call;    /* One request in progress. Opaque. */
 
 /* ---- Configuration ---- */
 
+/* How one method is authorized. */
+struct rpc_rule {
+    bool is_public;  /* Needs no certificate and skips `check`. */
+    const void *ctx; /* For `check`; see rpc_call_rule. */
+};
+
 /* A generated service and its implementation. Each method receives the call as `closure_data` (see
  * rpc_call_from). It responds through the closure or rpc_call_fail, immediately or later on the
  * same loop. The request is borrowed until the call ends. */
 struct rpc_service {
     ProtobufCService *service; /* Borrowed until the server is closed. Per worker, or shared. */
-    bool is_public;            /* Needs no certificate and skips `check`. */
+    bool is_public;            /* As in struct rpc_rule, for all methods. */
+    /* One for each method, instead of is_public; or NULL. Borrowed. */
+    const struct rpc_rule *rules;
 };
 
 /* Authorization callbacks. All run on the worker's loop, with the worker's ctx. */
@@ -54,7 +62,7 @@ struct rpc_authority {
      * called for connections without a certificate, which reach only public services and
      * streams. */
     void (*admit)(void *ctx, struct rpc_session *session);
-    /* Called before each call of a non-public service. Called again with is_recheck before a
+    /* Called before each call of a non-public method. Called again with is_recheck before a
      * deferred response and from rpc_call_recheck. To refuse, return false, set *why (code and
      * message) and optionally *retry_after_ms (initially 0). Must be O(1) and lock-free. */
     bool (*check)(void *ctx, struct rpc_call *call, bool is_recheck, struct status *why,
@@ -222,8 +230,8 @@ void rpc_call_fail(struct rpc_call *call, const struct status *why,
 /* Accessors. All results are borrowed until the call ends. */
 /* Returns the TLS session, or NULL if the call has no TLS connection. */
 const struct tls *rpc_call_tls(const struct rpc_call *call);
-/* Returns the generated descriptor of the call's service. */
-const ProtobufCServiceDescriptor *rpc_call_service(const struct rpc_call *call);
+/* Returns the ctx of the method's rule. The call's service must have rules. */
+const void *rpc_call_rule(const struct rpc_call *call);
 /* Its session's context (rpc_session_set_context). */
 void *rpc_call_context(const struct rpc_call *call);
 uv_loop_t *rpc_call_loop(const struct rpc_call *call);
@@ -311,7 +319,7 @@ void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *ca
 
 /* ---- Statistics ---- */
 
-#define RPC_METHOD_COUNT_MAX 72u
+#define RPC_METHOD_COUNT_MAX 128u
 #define RPC_STATUS_COUNT 17u
 /* Latency of a call in the server, from its frame's arrival to its answer. */
 extern const struct histogram_scale rpc_latency_scale;
@@ -339,7 +347,7 @@ struct rpc_method_stats {
     struct histogram latency;
 };
 
-/* About 20 KiB, so keep it off the stack. */
+/* About 35 KiB, so keep it off the stack. */
 struct rpc_stats {
     uint64_t conn_count;        /* Open now, admitted or not. */
     uint64_t conn_total;        /* Since the start. */

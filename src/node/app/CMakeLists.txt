@@ -17,7 +17,7 @@ else()
   list(APPEND build_sources legacy_takeover_none.c)
 endif()
 nova_module(app
-  SOURCES args.c data.c features.c node.c on_chain.c owners.c privileges.c signals.c tls.c
+  SOURCES args.c data.c features.c methods.c node.c on_chain.c privileges.c signals.c tls.c
     watch.c condition.c ${build_sources}
   MODULES ${build_modules} ${legacy_modules} pages startup feature_audit feature_secrets feature_named_keys platform
   LIBRARIES Uv::Uv Threads::Threads)

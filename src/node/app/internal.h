@@ -11,34 +11,23 @@
 #include "cluster/cluster.h"
 #include "cluster/share.h"
 #include "dispatch/authority.h"
-#include "dispatch/node_service.h"
-#include "dispatch/owner_service.h"
 #include "dispatch/post.h"
 #include "dispatch/run.h"
+#include "dispatch/table.h"
 #include "features/approval/feature.h"
-#include "features/approval/service.h"
 #include "features/attestation/feature.h"
-#include "features/audit/service.h"
-#include "features/backup/feature.h"
-#include "features/backup/service.h"
 #include "features/recovery/feature.h"
-#include "features/recovery/service.h"
 #include "features/rotation/feature.h"
-#include "features/rotation/service.h"
 #include "http/stream.h"
 #include "odyn/lease.h"
 #include "pages/pages.h"
 #include "rpc/server.h"
 #include "startup/driver.h"
 
-/* The services of one worker thread. */
+/* How one worker thread authorizes and dispatches its calls. */
 struct node_worker {
-    struct peer_service *peer;
     struct authority *authority;
-    struct owner_service owner;
-    struct audit_service audit;
-    struct service_node node_service;
-    struct approval_service approval;
+    struct dispatch_table table;
 };
 
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
@@ -56,8 +45,6 @@ struct node {
     struct replica *replica; /* Guarded by kv's lock. */
     atomic_bool is_stopping; /* For long polls. */
     struct service_durability_stats durability_stats;
-    struct recovery_service recovery_service;
-    struct rotator_service rotator_service;
     atomic_bool is_data_held;
     uint32_t registry_refresh_ms;
     atomic_uint_least64_t facts_at_ms; /* The older of the driver's two reads. Any thread. */
@@ -121,13 +108,8 @@ void node_tls_watch(struct node *node, struct tls_config *in_use);
 
 /* Creates node->kv, node->replica and node->consensus. BAD_CONFIG, NOMEM, IO. */
 RC node_make_data(struct node *node);
-/* Initializes NodeService on a worker, and returns it for the server. */
-struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx);
-/* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */
-struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx);
-
-/* Initializes ApprovalService on a worker whose KmsService exists, and returns it for the server. */
-struct rpc_service node_make_approval_service(struct node *node, uint32_t worker_idx);
+/* Fills out->services with all methods, for that worker. */
+void node_serve_methods(struct node *node, uint32_t worker_idx, struct rpc_worker_cfg *out);
 
 /* Starts the periodic checks of the clock, the registry and the store's memory. */
 void node_watch_start(struct node *node);

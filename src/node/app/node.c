@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "crypto/random.h"
 #include "state/moment.h"
+#include "state/owner.h"
 
 #define REGISTRY_QUEUE_COUNT_MAX 8192u
 #define REGISTRY_FAILURE_HOLD_MS 1000u
@@ -119,15 +120,18 @@ static RC make_parts(struct node *node, struct registry **source) {
         .read_wait_ms = config->read_wait_ms,
         .durability_stats = &node->durability_stats,
     };
+    TRY(service_owner_init(&node->env.shared.owner));
     if (!node->env.cfg->is_on_chain) {
+        /* A development node has no KMSRegistry, so its own wallet acts as the owner. */
+        const struct service_owner_read owner = { .signer.wallet = node->env.wallet,
+                                                  .until_ms = UINT64_MAX };
+        service_owner_set(node->env.shared.owner, &owner);
         keys_ring_add(node->keys, node->env.cfg->master_secret->ptr, node->env.shared.secret_hash);
         secret_close(node->env.cfg->master_secret);
     }
     TRY(make_status(node));
     node->env.ask_members = node->env.cfg->is_on_chain ? ask_members_cb : NULL;
     TRY(features_init(&node->env));
-    recovery_service_init(&node->recovery_service, recovery_of(&node->env));
-    rotator_service_init(&node->rotator_service, rotator_of(&node->env));
     TRY(node->env.cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
     TRY(legacy_init(node));
     return make_registry(node, source);
@@ -165,7 +169,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
         .heard = is_on_chain ? pulled_cb : NULL,
         .ctx = node,
     };
-    return peer_service_init(&node->workers[worker_idx].peer, &cfg);
+    return peer_service_init(&node->env.workers[worker_idx].peer, &cfg);
 }
 
 /* Sizes the workers' key caches to at most half of the memory that can still be locked. Named
@@ -188,6 +192,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     const bool is_plain = worker_idx == config->workers; /* The plain port's comes last. */
     const struct service_kms_cfg kms = {
         .key_count = node->key_count,
+        .env = &node->env,
         .shared = &node->env.shared,
         .worker = { loop, node_post_run, &node->env.post, worker_idx },
         .takes_old_paths = is_plain,
@@ -212,7 +217,6 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     node->env.worker_count = worker_idx + 1;
     node->env.workers[worker_idx].loop = loop;
     TRY(service_kms_init(&node->env.workers[worker_idx].kms, &kms));
-    audit_service_init(&worker->audit, node->env.workers[worker_idx].kms, node->env.status);
     TRY(make_peer_service(node, worker_idx, loop));
     return authority_init(&worker->authority, &authority);
 }
@@ -223,23 +227,7 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     ASSERT(worker_idx < RPC_WORKER_IDX_COUNT);
     TRY(make_worker(node, worker_idx, loop));
     const struct node_worker *worker = &node->workers[worker_idx];
-    const struct rpc_service services[] = {
-        { .service = service_kms_service(node->env.workers[worker_idx].kms) },
-        node_make_node_service(node, worker_idx),
-        { .service = peer_service_service(worker->peer) },
-        { .service = &node->recovery_service.service.base, .is_public = true },
-        { .service = &node->rotator_service.service.base, .is_public = true },
-        { .service = &backup_service_of(&node->env)->service.base, .is_public = true },
-        { .service = service_kms_key_service(node->env.workers[worker_idx].kms) },
-        { .service = service_kms_public_service(node->env.workers[worker_idx].kms),
-          .is_public = true },
-        node_make_approval_service(node, worker_idx),
-        node_make_owner_service(node, worker_idx),
-        { .service = &node->workers[worker_idx].audit.service.base },
-    };
-    _Static_assert(sizeof(services) <= sizeof(out->services), "raise RPC_SERVICE_COUNT_MAX");
-    memcpy(out->services, services, sizeof(services));
-    out->service_count = sizeof(services) / sizeof(services[0]);
+    node_serve_methods(node, worker_idx, out);
     out->authority = authority_ops(worker->authority);
     out->http = http_stream(&node->env.site);
     return OK;
@@ -358,7 +346,7 @@ static void drain_server(struct node *node) {
     (void)uv_timer_stop(&node->drain_timer);
     atomic_store(&node->is_stopping, true);
     for (uint32_t i = 0; i < node->env.worker_count; i++) {
-        peer_service_wake(node->workers[i].peer);
+        peer_service_wake(node->env.workers[i].peer);
     }
     rpc_server_drain(node->env.server,
                      (uint32_t)(timeout_ms > spent_ms ? timeout_ms - spent_ms : 0), drain_done_cb,
@@ -472,19 +460,16 @@ static void close_loop(struct node *node) {
     ASSERT(uv_loop_close(&node->env.loop) == 0);
 }
 
-static void stop_calls(void *kms) {
-    service_kms_stop(kms);
-}
-
 static void stop_worker(void *arg) {
     struct node_worker *worker = arg;
-    peer_service_stop(worker->peer);
+    const struct dispatch_table *table = &worker->table;
+    service_kms_stop(table->env->workers[table->worker_idx].kms);
+    peer_service_stop(table->env->workers[table->worker_idx].peer);
     authority_stop(worker->authority);
 }
 
 static void close_server(struct node *node) {
     for (uint32_t i = 0; i < node->env.worker_count && node->env.server != NULL; i++) {
-        (void)node_post_run(&node->env.post, i, stop_calls, node->env.workers[i].kms);
         (void)node_post_run(&node->env.post, i, stop_worker, &node->workers[i]);
     }
     legacy_stop_serving(node);
@@ -497,7 +482,7 @@ static void close_server(struct node *node) {
     node_on_chain_free(node);
     for (uint32_t i = 0; i < node->env.worker_count; i++) {
         service_kms_close(&node->env.workers[i].kms);
-        peer_service_close(&node->workers[i].peer);
+        peer_service_close(&node->env.workers[i].peer);
         authority_close(&node->workers[i].authority);
     }
 }
@@ -522,6 +507,7 @@ static struct rc close_node(struct node *node) {
     end_data(node);
     http_recent_close(&node->http.status_page);
     service_status_close(&node->env.status);
+    service_owner_close(&node->env.shared.owner);
     consensus_close(&node->consensus);
     replica_close(&node->replica);
     service_kv_close(&node->kv);

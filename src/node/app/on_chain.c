@@ -152,7 +152,7 @@ static void answer_cb(void *ctx, const struct share_question *ask,
     if (shared == NULL) {
         return;
     }
-    *shared = (struct shared){ node->workers[ask->worker_idx].peer, ask->id, *answer };
+    *shared = (struct shared){ node->env.workers[ask->worker_idx].peer, ask->id, *answer };
     if (!node_post_run(&node->env.post, ask->worker_idx, take_shared, shared)) {
         free(shared);
     }
@@ -291,6 +291,7 @@ RC node_on_chain_start(struct node *node) {
         .config = node->env.cfg->config,
         .registry = node->env.registry,
         .keys = node->keys,
+        .owner = node->env.shared.owner,
         .recovery = recovery_of(&node->env),
         .rotator = rotator_of(&node->env),
         .status = node->env.status,

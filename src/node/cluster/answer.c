@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PeerService's lifecycle, and the access check that all its methods share (answer.h). */
+/* PeerService's lifecycle, and the check of generations that all its methods share (answer.h). */
 #include "cluster/answer.h"
 
 #include <stdlib.h>
 
-#include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "crypto/random.h"
 
@@ -14,24 +13,6 @@ void peer_fail_nomem(struct rpc_call *call) {
     struct status why = { 0 };
     status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
     rpc_call_fail(call, &why, NULL);
-}
-
-static bool has_tls13(const struct tls *tls) {
-    return tls != NULL && tls_version(tls) >= 13;
-}
-
-bool peer_pass(const struct peer_service *peer, struct rpc_call *call) {
-    const struct service_caller *caller = rpc_call_context(call);
-    struct status why = { .code = STATUS_OK };
-    if (!caller->is_kms_member) {
-        status_set(&why, STATUS_PERMISSION_DENIED, "only members of the cluster may call this");
-    } else if (peer->cfg.needs_tls13 && !has_tls13(rpc_call_tls(call))) {
-        status_set(&why, STATUS_FAILED_PRECONDITION, "members must use TLS 1.3");
-    }
-    if (why.code != STATUS_OK) {
-        rpc_call_fail(call, &why, NULL);
-    }
-    return why.code == STATUS_OK;
 }
 
 bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender) {
@@ -57,22 +38,6 @@ bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *cal
     return false;
 }
 
-bool peer_pass_admitted(const struct peer_service *peer, struct rpc_call *call,
-                        const Novakms__V1__PeerState *state) {
-    if (!peer_pass(peer, call)) {
-        return false;
-    }
-    const struct service_caller *caller = rpc_call_context(call);
-    if (peer_is_admitted(peer->cfg.admission, &caller->wallet, state)) {
-        return true;
-    }
-    struct status why;
-    status_set(&why, STATUS_PERMISSION_DENIED,
-               "the caller is not admitted: its code is neither this node's nor approved");
-    rpc_call_fail(call, &why, NULL);
-    return false;
-}
-
 /* ---- Lifecycle ---- */
 
 static RC init_limiter(struct peer_service *peer) {
@@ -87,13 +52,6 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
     struct peer_service *peer = calloc(1, sizeof(*peer));
     ENSURE(peer != NULL, NOMEM);
     peer->cfg = *cfg;
-    peer->service = (Novakms__V1__PeerService_Service){
-        .base = NOVAKMS__V1__PEER_SERVICE__BASE_INIT,
-        .pull = peer_pull,
-        .get_digest = peer_get_digest,
-        .fetch_master_secret = peer_fetch,
-        .vote = peer_vote,
-    };
     const struct service_waits_cfg waits = {
         .kv = cfg->shared->kv,
         .worker = cfg->worker,
@@ -110,10 +68,6 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
     }
     *out = peer;
     return OK;
-}
-
-ProtobufCService *peer_service_service(struct peer_service *peer) {
-    return &peer->service.base;
 }
 
 void peer_service_wake(struct peer_service *peer) {

@@ -74,8 +74,6 @@ struct peer_service_cfg {
 /* Creates a service that the caller owns; *out is NULL on error. The connection context
  * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA, IO. */
 RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *cfg);
-/* Returns the service to register with the server. Borrowed. */
-ProtobufCService *peer_service_service(struct peer_service *peer);
 /* On the loop: responds to a request for the master secret, unless its call has ended. */
 void peer_service_shared(struct peer_service *peer, uint64_t id, const struct share_answer *result);
 /* Makes all long polls return soon, because the node is stopping. Any thread. */

@@ -103,18 +103,14 @@ static bool check(const struct replica_state *asker, const struct digests *d, st
     return true;
 }
 
-void peer_get_digest(Novakms__V1__PeerService_Service *service,
-                     const Novakms__V1__GetDigestRequest *in,
-                     Novakms__V1__GetDigestResponse_Closure closure, void *closure_data) {
-    const struct peer_service *peer = (const struct peer_service *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
+void peer_get_digest(const struct method_call *m, const Novakms__V1__GetDigestRequest *in,
+                     Novakms__V1__GetDigestResponse_Closure closure) {
+    const struct peer_service *peer = peer_service_of(m);
+    struct rpc_call *call = m->rpc;
     struct arena *arena = rpc_call_arena(call);
     struct replica_state asker;
     struct digests digests = { 0 };
     struct status why = { 0 };
-    if (!peer_pass_admitted(peer, call, in->state)) {
-        return;
-    }
     if (!peer_state_in(in->state, &asker, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
@@ -138,5 +134,5 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
         peer_fail_nomem(call);
         return;
     }
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }

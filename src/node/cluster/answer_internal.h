@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/answer.h"
+#include "dispatch/method.h"
 
 /* A waiting request for the master secret. It lives in its call's arena. */
 struct share_wait {
@@ -15,7 +16,6 @@ struct share_wait {
 };
 
 struct peer_service {
-    Novakms__V1__PeerService_Service service; /* First: the generated code passes its address. */
     struct peer_service_cfg cfg;
     struct service_waits waits;
     struct auth_limiter *share_limiter;
@@ -24,8 +24,10 @@ struct peer_service {
     uint64_t last_share_id;
 };
 
-/* Returns true if the caller may use PeerService. Otherwise fails the call. */
-bool peer_pass(const struct peer_service *peer, struct rpc_call *call);
+static inline struct peer_service *peer_service_of(const struct method_call *m) {
+    return m->env->workers[m->worker_idx].peer;
+}
+
 /* Returns true if the request's sender has this node's KMSGenerations contract. */
 bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender);
 /* Returns true unless a rotated cluster must refuse the sender for its contract or its branch. Otherwise
@@ -33,18 +35,13 @@ bool peer_has_contract(const struct peer_service *peer, const struct replica_sta
 bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
                            const struct replica_state *sender);
 void peer_fail_nomem(struct rpc_call *call);
-/* Like peer_pass, for the methods that only admitted members may use. `state` is the request's. */
-bool peer_pass_admitted(const struct peer_service *peer, struct rpc_call *call,
-                        const Novakms__V1__PeerState *state);
 
 /* The methods. */
-void peer_pull(Novakms__V1__PeerService_Service *service, const Novakms__V1__PullRequest *in,
-               Novakms__V1__PullResponse_Closure closure, void *closure_data);
-void peer_get_digest(Novakms__V1__PeerService_Service *service,
-                     const Novakms__V1__GetDigestRequest *in,
-                     Novakms__V1__GetDigestResponse_Closure closure, void *closure_data);
-void peer_fetch(Novakms__V1__PeerService_Service *service,
-                const Novakms__V1__FetchMasterSecretRequest *in,
-                Novakms__V1__FetchMasterSecretResponse_Closure closure, void *closure_data);
-void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__VoteRequest *in,
-               Novakms__V1__VoteResponse_Closure closure, void *closure_data);
+void peer_pull(const struct method_call *m, const Novakms__V1__PullRequest *in,
+               Novakms__V1__PullResponse_Closure closure);
+void peer_get_digest(const struct method_call *m, const Novakms__V1__GetDigestRequest *in,
+                     Novakms__V1__GetDigestResponse_Closure closure);
+void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecretRequest *in,
+                Novakms__V1__FetchMasterSecretResponse_Closure closure);
+void peer_vote(const struct method_call *m, const Novakms__V1__VoteRequest *in,
+               Novakms__V1__VoteResponse_Closure closure);

@@ -20,7 +20,7 @@
 #define ENTRY_SPARE_COUNT 16u
 #define HEARD_PER_MEMBER (REPLICA_HEARD_COUNT_MAX / REPLICA_MEMBER_COUNT_MAX)
 
-/* One call. On the stack of its stub; copied into the call's arena if it must wait. */
+/* One call. On the stack of its handler; copied into the call's arena if it must wait. */
 struct pull {
     struct service_wait wait; /* First. */
     struct peer_service *peer;
@@ -325,7 +325,7 @@ static void resume_cb(struct service_wait *wait, bool is_due) {
     decide(pull);
 }
 
-/* Parks the call until look_at_ms or an earlier change. The first time, pull is on the stub's stack
+/* Parks the call until look_at_ms or an earlier change. The first time, pull is on the handler's stack
  * and is copied to the arena. Returns false if the call cannot wait. */
 static bool park(struct pull *pull, uint64_t look_at_ms) {
     struct peer_service *peer = pull->peer;
@@ -351,15 +351,12 @@ static bool park(struct pull *pull, uint64_t look_at_ms) {
     return true;
 }
 
-void peer_pull(Novakms__V1__PeerService_Service *service, const Novakms__V1__PullRequest *in,
-               Novakms__V1__PullResponse_Closure closure, void *closure_data) {
-    struct peer_service *peer = (struct peer_service *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
+void peer_pull(const struct method_call *m, const Novakms__V1__PullRequest *in,
+               Novakms__V1__PullResponse_Closure closure) {
+    struct peer_service *peer = peer_service_of(m);
+    struct rpc_call *call = m->rpc;
     struct pull pull = { .peer = peer, .call = call, .closure = closure };
     struct status why = { 0 };
-    if (!peer_pass_admitted(peer, call, in->state)) {
-        return;
-    }
     if (!peer_pull_request_in(in, &peer->cfg.limits, rpc_call_arena(call), &pull.request, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;

@@ -109,14 +109,10 @@ static bool start(struct peer_service *peer, struct share_wait *wait,
     return true;
 }
 
-void peer_fetch(Novakms__V1__PeerService_Service *service,
-                const Novakms__V1__FetchMasterSecretRequest *in,
-                Novakms__V1__FetchMasterSecretResponse_Closure closure, void *closure_data) {
-    struct peer_service *peer = (struct peer_service *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
-    if (!peer_pass(peer, call)) {
-        return;
-    }
+void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecretRequest *in,
+                Novakms__V1__FetchMasterSecretResponse_Closure closure) {
+    struct peer_service *peer = peer_service_of(m);
+    struct rpc_call *call = m->rpc;
     const struct service_caller *caller = rpc_call_context(call);
     struct status why = { 0 };
     struct replica_state state;

@@ -18,13 +18,10 @@ static RC serve(const struct peer_service *peer, const struct consensus_incoming
     return rc;
 }
 
-void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__VoteRequest *in,
-               Novakms__V1__VoteResponse_Closure closure, void *closure_data) {
-    const struct peer_service *peer = (struct peer_service *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
-    if (!peer_pass_admitted(peer, call, in->state)) {
-        return;
-    }
+void peer_vote(const struct method_call *m, const Novakms__V1__VoteRequest *in,
+               Novakms__V1__VoteResponse_Closure closure) {
+    const struct peer_service *peer = peer_service_of(m);
+    struct rpc_call *call = m->rpc;
     const struct service_caller *caller = rpc_call_context(call);
     struct arena *arena = rpc_call_arena(call);
     struct consensus_incoming incoming = { .from = caller->wallet };

@@ -4,7 +4,6 @@
 #include "dispatch/authority.h"
 
 #include <inttypes.h>
-#include <novakms/v1/peer.pb-c.h>
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -13,7 +12,7 @@
 #include "base/log.h"
 #include "base/secret.h"
 #include "crypto/random.h"
-#include "dispatch/call.h"
+#include "dispatch/method.h"
 #include "state/audit.h"
 #include "wire/frame.h"
 
@@ -402,12 +401,12 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
                      uint32_t *retry_after_ms) {
     struct authority *authority = ctx;
     struct session *session = rpc_call_context(call);
-    /* Peer calls are served even out of service: members need each other to become ready. */
-    bool is_peer_call = rpc_call_service(call) == &novakms__v1__peer_service__descriptor;
+    const struct method_row *row = rpc_call_rule(call);
+    bool is_peer_call = row->caller == METHOD_BY_MEMBER;
     enum auth_role role = is_peer_call ? AUTH_PEER : AUTH_CALLER;
     bool may_go_on = is_recheck ? service_readiness_allows(authority->cfg.readiness)
                                 : service_readiness_admits(authority->cfg.readiness);
-    if (!is_peer_call && !may_go_on) {
+    if (row->states != METHOD_WHILE_ALWAYS && !may_go_on) {
         if (service_readiness_reason(authority->cfg.readiness, why)) {
             status_set(why, STATUS_UNAVAILABLE,
                        "the node was not in service a moment ago; try again");

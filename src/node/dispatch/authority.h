@@ -34,7 +34,7 @@ struct authority_cfg {
  * runs. NOMEM, IO. */
 RC authority_init(struct authority **out, const struct authority_cfg *cfg);
 /* Returns the callbacks for the RPC server. They set each session's context to a struct
- * service_caller. */
+ * service_caller, and expect a struct method_row as each method's rule. */
 struct rpc_authority authority_ops(struct authority *authority);
 /* Closes the timer. Call it on the loop's thread, or while the loop is not running. */
 void authority_stop(struct authority *authority);

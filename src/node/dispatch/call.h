@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The methods of KmsService, KeyService and PublicKeyService, independent of the transport: each takes a request and its caller, and
- * produces a response or an error. run.h connects them to the generated service. A method runs on
- * one worker's thread; struct service_shared holds what all workers share. */
+/* What a RESUMABLE handler (method.h) works with, independent of the transport. It takes a request and its
+ * caller, and produces a response or an error, or asks to wait. It runs on one worker's thread; struct
+ * service_shared holds what all workers share. */
 #pragma once
 
 #include <novakms/v1/keys.pb-c.h>
@@ -30,10 +30,12 @@
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
 
 struct audit_counter; /* state/audit_counter.h */
+struct feature_env;   /* dispatch/feature.h */
 
 /* One worker's view. */
 struct service_worker {
     const struct service_shared *shared;
+    const struct feature_env *env; /* For feature_state. NULL if the worker serves no client. */
     struct keys_apps *keys;
     bool takes_old_paths; /* See struct service_kms_cfg. */
     bool is_for_node;     /* It serves no client, and may use the cluster's namespace. */
@@ -55,6 +57,9 @@ struct service_caller {
     bool is_kms_member;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX]; /* The encryption key of the caller's enclave. */
     size_t tee_pubkey_len;                         /* 0 if there is none. */
+    /* Only for a request that an app's owner or a delegate has signed. */
+    struct wallet owner;
+    uint64_t issued_unix_ms;
 };
 
 enum service_outcome {
@@ -105,59 +110,8 @@ struct service_call {
     void *state;                         /* In and out: the method's own, in the arena; or NULL. */
 };
 
-/* A method, for the code that runs it. */
-struct service_method {
-    const char *name; /* For the log. */
-    const ProtobufCMessageDescriptor *response;
-    enum service_outcome (*run)(struct service_worker *worker, struct service_call *call,
-                                const void *in, void *out);
-};
-
-/* Each method fills *out, which was initialised with its INIT macro. */
-/* Columns: method, request type, response type, and the response's prefix in generated
- * functions. */
-#define SERVICE_METHOD_MAP(X)                                                       \
-    X(derive, DeriveRequest, DeriveResponse, derive_response)                       \
-    X(put, PutRequest, PutResponse, put_response)                                   \
-    X(get, GetRequest, GetResponse, get_response)                                   \
-    X(delete, DeleteRequest, DeleteResponse, delete_response)                       \
-    X(list, ListRequest, ListResponse, list_response)                               \
-    X(batch_derive, BatchDeriveRequest, BatchDeriveResponse, batch_derive_response) \
-    X(batch_get, BatchGetRequest, BatchGetResponse, batch_get_response)             \
-    X(batch_put, BatchPutRequest, BatchPutResponse, batch_put_response)             \
-    X(put_if, PutIfRequest, PutIfResponse, put_if_response)                         \
-    X(delete_if, DeleteIfRequest, DeleteIfResponse, delete_if_response)             \
-    X(get_latest, GetLatestRequest, GetLatestResponse, get_latest_response)         \
-    X(get_usage, GetUsageRequest, GetUsageResponse, get_usage_response)             \
-    X(who_am_i, WhoAmIRequest, WhoAmIResponse, who_am_iresponse)
-
-#define SERVICE_KEY_METHOD_MAP(X)                                                         \
-    X(create_key, CreateKeyRequest, CreateKeyResponse, create_key_response)               \
-    X(describe_key, DescribeKeyRequest, DescribeKeyResponse, describe_key_response)       \
-    X(list_keys, ListKeysRequest, ListKeysResponse, list_keys_response)                   \
-    X(rotate_key, RotateKeyRequest, RotateKeyResponse, rotate_key_response)               \
-    X(disable_key, DisableKeyRequest, DisableKeyResponse, disable_key_response)           \
-    X(encrypt, EncryptRequest, EncryptResponse, encrypt_response)                         \
-    X(decrypt, DecryptRequest, DecryptResponse, decrypt_response)                         \
-    X(rewrap, RewrapRequest, RewrapResponse, rewrap_response)                             \
-    X(generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse,                 \
-      generate_data_key_response)                                                         \
-    X(batch_encrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
-    X(batch_decrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
-    X(batch_rewrap, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)       \
-    X(sign, SignRequest, SignResponse, sign_response)                                     \
-    X(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse, get_public_key_response) \
-    X(get_secret, GetSecretRequest, GetSecretResponse, get_secret_response)               \
-    X(list_secrets, ListSecretsRequest, ListSecretsResponse, list_secrets_response)
-
-#define SERVICE_PUBLIC_METHOD_MAP(X) \
-    X(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse, get_public_key_response)
-
-#define SERVICE_METHOD_DECLARE(name, request, response, response_name)                            \
+/* Declares the handler service_<name>, which fills the initialized *out. */
+#define SERVICE_HANDLER(name, request, response)                                                  \
     enum service_outcome service_##name(struct service_worker *worker, struct service_call *call, \
                                         const Novakms__V1__##request *in,                         \
-                                        Novakms__V1__##response *out);
-SERVICE_METHOD_MAP(SERVICE_METHOD_DECLARE)
-SERVICE_KEY_METHOD_MAP(SERVICE_METHOD_DECLARE)
-SERVICE_PUBLIC_METHOD_MAP(SERVICE_METHOD_DECLARE)
-#undef SERVICE_METHOD_DECLARE
+                                        Novakms__V1__##response *out)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A feature is a folder under features/ with one static struct feature, which names its lifecycle and its
- * reports. app/features.c lists the features. The node calls their hooks, and knows nothing of their state. */
+ * reports. app/features.c lists the features. The node calls their hooks, and knows nothing of their state.
+ * The folder's methods.c has the rows of its methods (method.h). */
 #pragma once
 
 #include <jansson.h>
@@ -14,7 +15,8 @@
 
 #define FEATURE_COUNT_MAX 16
 
-struct cluster; /* cluster/cluster.h */
+struct cluster;      /* cluster/cluster.h */
+struct peer_service; /* cluster/answer.h */
 struct feature;
 
 struct feature_slot {
@@ -47,6 +49,7 @@ struct feature_env {
     struct {
         uv_loop_t *loop;
         struct service_kms *kms;
+        struct peer_service *peer;
     } workers[RPC_WORKER_IDX_COUNT]; /* Including the plain port's. */
     uint32_t worker_count;
     bool has_running_workers;

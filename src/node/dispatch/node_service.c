@@ -72,7 +72,7 @@ static bool add_signers(struct service_status *status, struct arena *arena,
 }
 
 /* Returns false without memory. */
-static bool add_degraded(const struct service_node_cfg *cfg, struct arena *arena,
+static bool add_degraded(const struct feature_env *env, struct arena *arena,
                          Novakms__V1__GetStatusResponse *out) {
     struct service_degraded *state = arena_take(arena, sizeof(*state));
     Novakms__V1__Degradation *items = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(*items));
@@ -80,7 +80,7 @@ static bool add_degraded(const struct service_node_cfg *cfg, struct arena *arena
     if (state == NULL || items == NULL || out->degraded == NULL) {
         return false;
     }
-    service_degraded_read(cfg->shared, cfg->status, clock_mono_ms(), state);
+    service_degraded_read(&env->shared, env->status, clock_mono_ms(), state);
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state->at[i].applies) {
             novakms__v1__degradation__init(&items[i]);
@@ -122,16 +122,14 @@ static bool add_live_members(const struct service_shared *shared, struct arena *
     return true;
 }
 
-static void get_status(Novakms__V1__NodeService_Service *service,
-                       const Novakms__V1__GetStatusRequest *in,
-                       Novakms__V1__GetStatusResponse_Closure closure, void *closure_data) {
+void service_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
+                        Novakms__V1__GetStatusResponse_Closure closure) {
     (void)in;
-    const struct service_node *node = (const struct service_node *)service;
-    const struct service_status_cfg *cfg = service_status_cfg(node->cfg.status);
-    struct rpc_call *call = rpc_call_from(closure_data);
+    const struct service_status_cfg *cfg = service_status_cfg(m->env->status);
+    struct rpc_call *call = m->rpc;
     struct arena *arena = rpc_call_arena(call);
     struct service_snapshot now;
-    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
+    service_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
     Novakms__V1__DataStoreStatus data = NOVAKMS__V1__DATA_STORE_STATUS__INIT;
     data.namespaces = now.store.namespace_count;
     data.total_keys = now.store.key_count;
@@ -161,12 +159,12 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
-        !add_signers(node->cfg.status, arena, &out) || !add_degraded(&node->cfg, arena, &out) ||
-        !add_live_members(node->cfg.shared, arena, &out)) {
+        !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, arena, &out) ||
+        !add_live_members(&m->env->shared, arena, &out)) {
         fail_nomem(call);
         return;
     }
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 struct listing {
@@ -196,14 +194,12 @@ static bool add_node(void *ctx, const struct auth_instance *member) {
     return !listing->failed;
 }
 
-static void list_nodes(Novakms__V1__NodeService_Service *service,
-                       const Novakms__V1__ListNodesRequest *in,
-                       Novakms__V1__ListNodesResponse_Closure closure, void *closure_data) {
+void service_list_nodes(const struct method_call *m, const Novakms__V1__ListNodesRequest *in,
+                        Novakms__V1__ListNodesResponse_Closure closure) {
     (void)in;
-    const struct service_node *node = (const struct service_node *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
+    struct rpc_call *call = m->rpc;
     struct service_snapshot now;
-    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
+    service_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
     struct listing listing = { .arena = rpc_call_arena(call), .self = now.wallet };
     listing.nodes =
         arena_take(listing.arena, REGISTRY_MEMBER_COUNT_MAX * sizeof(Novakms__V1__Node *));
@@ -211,7 +207,7 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
         fail_nomem(call);
         return;
     }
-    service_status_each_member(node->cfg.status, add_node, &listing);
+    service_status_each_member(m->env->status, add_node, &listing);
     if (listing.failed) {
         fail_nomem(call);
         return;
@@ -219,15 +215,5 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
     Novakms__V1__ListNodesResponse out = NOVAKMS__V1__LIST_NODES_RESPONSE__INIT;
     out.n_nodes = listing.count;
     out.nodes = listing.nodes;
-    closure(&out, closure_data);
-}
-
-void service_node_init(struct service_node *node, const struct service_node_cfg *cfg) {
-    node->service = (Novakms__V1__NodeService_Service){
-        .base = NOVAKMS__V1__NODE_SERVICE__BASE_INIT,
-        .get_status = get_status,
-        .list_nodes = list_nodes,
-        .get_attestation = service_node_get_attestation,
-    };
-    node->cfg = *cfg;
+    closure(&out, m->rpc);
 }

@@ -10,24 +10,16 @@
 #include "base/log.h"
 #include "dispatch/agreement.h"
 #include "dispatch/audit_calls.h"
+#include "dispatch/method.h"
 #include "state/audit_queue.h"
 
-/* The size of the largest response's struct. */
-#define RESPONSE_BYTES_MAX 256u
+const struct status service_not_serving = {
+    .code = STATUS_UNAVAILABLE,
+    .text = "the node is not in service; /status has the reason",
+    .reason = REASON_NOT_READY
+};
 
-/* The generated code passes the address of a service, which is the first member of these. */
-struct key_service {
-    Novakms__V1__KeyService_Service service;
-    struct service_kms *kms;
-};
-struct public_service {
-    Novakms__V1__PublicKeyService_Service service;
-    struct service_kms *kms;
-};
 struct service_kms {
-    Novakms__V1__KmsService_Service service;
-    struct key_service key_service;
-    struct public_service public_service;
     struct service_worker worker;
     struct service_kms_cfg cfg;
     struct service_waits waits;
@@ -36,7 +28,7 @@ struct service_kms {
 
 enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS, AWAITS_PAUSE };
 
-/* One call. On the stack of its stub; copied into the call's arena if it must wait. */
+/* One call. On the stack; copied into the call's arena if it must wait. */
 struct run {
     union { /* First. */
         struct service_wait wait;
@@ -44,12 +36,12 @@ struct run {
     };
     struct service_kms *kms;
     struct rpc_call *call;
-    const struct service_method *method;
+    const struct method_row *row;
+    const ProtobufCMessageDescriptor *response;
     const void *in;
     ProtobufCClosure closure;
-    const struct service_caller *caller; /* Of service_kms_run. NULL: the connection's. */
+    const struct service_caller *caller; /* NULL: the connection's. */
     bool is_unauthenticated;
-    bool is_store_call;
     bool may_miss;
     bool is_over;
     bool is_unproven;
@@ -72,7 +64,7 @@ static void fill_call(const struct run *run, struct service_call *call) {
     const struct service_clock *clock = run->kms->worker.shared->clock;
     call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->call);
     call->arena = rpc_call_arena(run->call);
-    call->method = run->method->name;
+    call->method = run->row->name;
     call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
     call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
     call->answer_bytes_max = rpc_call_answer_bytes_max(run->call);
@@ -100,7 +92,7 @@ static void fill_call(const struct run *run, struct service_call *call) {
 static void log_fault(const struct run *run, const struct service_call *call) {
     if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
         LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
-                    run->method->name, call->caller->app_id, status_name(call->why.code),
+                    run->row->name, call->caller->app_id, status_name(call->why.code),
                     call->why.text);
     }
 }
@@ -123,9 +115,9 @@ static struct rpc_error_details details_of(const struct service_call *call,
 
 static void fail(const struct run *run, struct service_call *call) {
     log_fault(run, call);
-    if (run->is_store_call) {
+    if (run->row->audit == METHOD_LOGS_STORE_CALL) {
         service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
-    } else {
+    } else if (run->row->audit == METHOD_LOGS_FAILURES) {
         service_audit_failure(&run->kms->worker, call, run->in, &call->why);
     }
     service_record_audit_unsettled(run->kms->worker.shared, call->records, &call->written);
@@ -149,7 +141,7 @@ static void answer(const struct run *run, const struct service_call *call,
     if (call->written.count > 0 || call->written.may_be_written) {
         say_executed(run, call);
     }
-    if (run->is_store_call) {
+    if (run->row->audit == METHOD_LOGS_STORE_CALL) {
         service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
     }
     run->closure(out, run->call);
@@ -158,18 +150,16 @@ static void answer(const struct run *run, const struct service_call *call,
 /* Calls the method, and completes or parks the call. A call that cannot be parked continues at once. */
 static void run_method(struct run *run) {
     struct service_kms *kms = run->kms; /* A parked run is wiped when its call ends. */
-    const struct service_method *method = run->method;
     struct service_call call;
     UNFILLED union {
         ProtobufCMessage base;
-        uint8_t bytes[RESPONSE_BYTES_MAX];
+        uint8_t bytes[SERVICE_RESPONSE_BYTES_MAX];
     } out;
     enum service_outcome outcome = SERVICE_WAITS;
-    ASSERT(method->response->sizeof_message <= sizeof(out));
     do {
-        method->response->message_init(&out.base);
+        run->response->message_init(&out.base);
         fill_call(run, &call);
-        outcome = method->run(&kms->worker, &call, run->in, &out);
+        outcome = run->row->run(&kms->worker, &call, run->in, &out);
     } while (outcome == SERVICE_WAITS && !call.awaits_turn && !park(run, &call));
     if (outcome == SERVICE_ANSWERED) {
         answer(run, &call, &out.base);
@@ -181,104 +171,29 @@ static void run_method(struct run *run) {
     service_turns_end(&kms->turns);
 }
 
-/* The authority does not check calls of public services. Returns false if the call has ended. */
-static bool check_ready(const struct run *run, bool is_ready) {
-    struct status why;
-    if (!is_ready) {
-        status_set(&why, STATUS_UNAVAILABLE, "the node is not in service; /status has the reason");
-        rpc_call_fail(run->call, &why, NULL);
-    }
-    return is_ready;
-}
-
 void service_kms_run(struct service_kms *kms, const struct service_request *request) {
-    struct service_caller *caller = arena_take(rpc_call_arena(request->call), sizeof(*caller));
     struct run run = { .kms = kms,
                        .call = request->call,
-                       .method = request->method,
+                       .row = request->row,
                        .in = request->in,
+                       .response = request->response,
                        .closure = request->closure,
-                       .caller = caller,
-                       .is_unauthenticated = request->is_unauthenticated,
                        .state = request->state };
-    if (caller == NULL) {
-        struct status why;
-        status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
-        rpc_call_fail(run.call, &why, NULL);
-    } else if (check_ready(&run, service_readiness_admits(kms->worker.shared->readiness))) {
-        *caller = (struct service_caller){ .wallet = request->wallet, .app_id = request->app_id };
-        run_method(&run);
+    if (request->caller != NULL) {
+        static const struct status no_memory = {
+            .code = STATUS_UNAVAILABLE, .text = "the node is out of memory for this call; try again"
+        };
+        struct service_caller *caller = arena_take(rpc_call_arena(run.call), sizeof(*caller));
+        if (caller == NULL) {
+            rpc_call_fail(run.call, &no_memory, NULL);
+            return;
+        }
+        *caller = *request->caller;
+        run.caller = caller;
+        run.is_unauthenticated =
+            !method_is_signed(run.row) || run.row->caller == METHOD_BY_REGISTRY_OWNER_IF_CLAIMED;
     }
-}
-
-void service_kms_run_for_caller(struct service_kms *kms, const struct service_request *request) {
-    struct run run = { .kms = kms,
-                       .call = request->call,
-                       .method = request->method,
-                       .in = request->in,
-                       .closure = request->closure,
-                       .state = request->state };
     run_method(&run);
-}
-
-/* ---- The generated services ---- */
-
-#define METHOD(name, request, response, response_name)                                             \
-    static enum service_outcome run_##name(struct service_worker *worker,                          \
-                                           struct service_call *call, const void *in, void *out) { \
-        return service_##name(worker, call, in, out);                                              \
-    }                                                                                              \
-    static const struct service_method method_##name = {                                           \
-        #name, &novakms__v1__##response_name##__descriptor, run_##name                             \
-    };
-SERVICE_METHOD_MAP(METHOD)
-SERVICE_KEY_METHOD_MAP(METHOD)
-SERVICE_PUBLIC_METHOD_MAP(METHOD)
-#undef METHOD
-
-/* Returns true for the methods of KmsService that the audit log counts as calls of the store. */
-static bool is_store_method(const ProtobufCServiceDescriptor *service,
-                            const struct service_method *method) {
-    return service == &novakms__v1__kms_service__descriptor && method != &method_derive &&
-           method != &method_batch_derive && method != &method_who_am_i &&
-           method != &method_get_usage;
-}
-
-/* Defines stub_<name>, which the generated service calls. `owner` finds the struct service_kms. */
-#define STUB(type, owner, name, request, response)                                           \
-    static void stub_##name(Novakms__V1__##type##_Service *service,                          \
-                            const Novakms__V1__##request *in,                                \
-                            Novakms__V1__##response##_Closure closure, void *closure_data) { \
-        struct run run = { .kms = (owner),                                                   \
-                           .call = rpc_call_from(closure_data),                              \
-                           .method = &method_##name,                                         \
-                           .in = in,                                                         \
-                           .is_store_call =                                                  \
-                               is_store_method(service->base.descriptor, &method_##name),    \
-                           .closure = (ProtobufCClosure)closure };                           \
-        run_method(&run);                                                                    \
-    }
-#define KMS_STUB(name, request, response, response_name) \
-    STUB(KmsService, (struct service_kms *)service, name, request, response)
-#define KEY_STUB(name, request, response, response_name) \
-    STUB(KeyService, ((struct key_service *)service)->kms, name, request, response)
-SERVICE_METHOD_MAP(KMS_STUB)
-SERVICE_KEY_METHOD_MAP(KEY_STUB)
-#undef KEY_STUB
-#undef KMS_STUB
-#undef STUB
-
-static void stub_get_published_key(Novakms__V1__PublicKeyService_Service *service,
-                                   const Novakms__V1__GetPublishedKeyRequest *in,
-                                   Novakms__V1__GetPublicKeyResponse_Closure closure,
-                                   void *closure_data) {
-    const struct service_request request = { .call = rpc_call_from(closure_data),
-                                             .method = &method_get_published_key,
-                                             .in = in,
-                                             .closure = (ProtobufCClosure)closure,
-                                             .app_id = in->app_id,
-                                             .is_unauthenticated = true };
-    service_kms_run(((struct public_service *)service)->kms, &request);
 }
 
 /* ---- Waiting ---- */
@@ -323,8 +238,11 @@ static bool is_spread(const struct service_wait *wait, const struct store *store
  * has ended. */
 static bool may_go_on(const struct run *run) {
     const struct service_readiness *readiness = run->kms->worker.shared->readiness;
-    if (run->caller != NULL ? !check_ready(run, service_readiness_allows(readiness))
-                            : !rpc_call_recheck(run->call)) {
+    if (run->caller != NULL && !service_readiness_allows(readiness)) {
+        rpc_call_fail(run->call, &service_not_serving, NULL);
+        return false;
+    }
+    if (run->caller == NULL && !rpc_call_recheck(run->call)) {
         return false;
     }
     const struct service_caller *caller =
@@ -560,10 +478,7 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
     struct service_kms *kms = calloc(1, sizeof(*kms));
     ENSURE(kms != NULL, NOMEM);
     kms->cfg = *cfg;
-    kms->service = (Novakms__V1__KmsService_Service)NOVAKMS__V1__KMS_SERVICE__INIT(stub_);
-    kms->key_service = (struct key_service){ NOVAKMS__V1__KEY_SERVICE__INIT(stub_), kms };
-    kms->public_service =
-        (struct public_service){ NOVAKMS__V1__PUBLIC_KEY_SERVICE__INIT(stub_), kms };
+    kms->worker.env = cfg->env;
     kms->worker.shared = cfg->shared;
     kms->worker.turns = &kms->turns;
     kms->worker.ask_members = cfg->ask_members;
@@ -592,18 +507,6 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
     service_turns_init(&kms->turns, cfg->worker.loop, clock_mono_us);
     *out = kms;
     return OK;
-}
-
-ProtobufCService *service_kms_service(struct service_kms *kms) {
-    return &kms->service.base;
-}
-
-ProtobufCService *service_kms_key_service(struct service_kms *kms) {
-    return &kms->key_service.service.base;
-}
-
-ProtobufCService *service_kms_public_service(struct service_kms *kms) {
-    return &kms->public_service.service.base;
 }
 
 struct service_waits *service_kms_waits(struct service_kms *kms) {

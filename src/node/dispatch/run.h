@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* KmsService, KeyService and PublicKeyService on one worker: connects the methods to the generated services, and parks calls that
+/* Runs the RESUMABLE handlers (method.h) on one worker, and parks calls that
  * must wait, for example until this node has a write that the caller has seen. The main thread
  * creates it before the worker starts. After that everything runs on the worker's loop, except for
  * the store's change notification. */
@@ -21,10 +21,15 @@
 /* Calls of unauthenticated clients wait only while fewer calls than this do. */
 #define SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX (SERVICE_WAIT_COUNT_MAX / 4)
 
+/* The size of the largest response's struct. */
+#define SERVICE_RESPONSE_BYTES_MAX 256u
+
+struct method_row;  /* dispatch/method.h */
 struct service_kms; /* Opaque. */
 
 struct service_kms_cfg {
     const struct service_shared *shared; /* Borrowed until close. */
+    const struct feature_env *env;       /* Likewise. */
     struct service_worker_cfg worker;
     /* Accept every derivation path that the Python and Rust nodes accepted: the otherwise reserved
      * "data_key", and longer paths. For applications that depend on such keys. */
@@ -39,28 +44,21 @@ struct service_kms_cfg {
 /* Creates a service that the caller owns; *out is NULL on error. The connection context
  * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA. */
 RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg);
-/* Returns the service to register with the server. Borrowed. */
-ProtobufCService *service_kms_service(struct service_kms *kms);
-/* Likewise for KeyService, and for PublicKeyService, which needs no connection context. */
-ProtobufCService *service_kms_key_service(struct service_kms *kms);
-ProtobufCService *service_kms_public_service(struct service_kms *kms);
 
-/* A call of a public service that acts for an application. */
+/* An authorized call. */
 struct service_request {
     struct rpc_call *call;
-    const struct service_method *method; /* Static. */
-    const void *in;                      /* Borrowed until the call ends. */
+    const struct method_row *row;
+    const void *in; /* Borrowed until the call ends. */
+    const ProtobufCMessageDescriptor *response;
     ProtobufCClosure closure;
-    uint64_t app_id; /* Becomes the caller's, like wallet. The rest of the caller is zero. */
-    struct wallet wallet;
-    void *state;             /* Becomes the service_call's. */
-    bool is_unauthenticated; /* Nobody has authorized the call, so it gets fewer resources. */
+    const struct service_caller *caller; /* Copied. NULL: the connection's. */
+    void *state;                         /* Becomes the service_call's. */
 };
-/* On the loop: runs the method as those of KmsService run, and ends the call now or later. The caller has
- * authorized the call. Fails it with UNAVAILABLE while the node is not ready. Copies *request. */
+/* On the loop: runs the row's handler, and ends the call now or later. Copies *request. */
 void service_kms_run(struct service_kms *kms, const struct service_request *request);
-/* Likewise for a service that the authority guards: the caller is the connection's. */
-void service_kms_run_for_caller(struct service_kms *kms, const struct service_request *request);
+/* The error for a call without a certificate on a node that is out of service. */
+extern const struct status service_not_serving;
 /* On the loop: queues the worker's new audit events, or with ends_period all of its counts. */
 void service_kms_collect_audit(struct service_kms *kms, bool ends_period);
 

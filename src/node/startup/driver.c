@@ -291,6 +291,7 @@ RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status 
                                      .peers = cfg->peers,
                                      .registry = cfg->registry,
                                      .keys = cfg->keys,
+                                     .owner = cfg->owner,
                                      .recovery = cfg->recovery,
                                      .rotator = cfg->rotator,
                                      .status = cfg->status,

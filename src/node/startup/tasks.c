@@ -14,6 +14,7 @@
 #include "odyn/lease.h"
 #include "registry/chain.h"
 #include "startup/hash_tx.h"
+#include "state/owner.h"
 
 #define SCHEME_PROBE "encryption scheme check"
 /* An Odyn that hangs on encryption must not delay the other tasks forever. */
@@ -276,10 +277,11 @@ static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
 /* The owner is read ahead of need, so that an unauthenticated client cannot make the node read it. */
 static void read_owner(struct tasks *tasks) {
     struct recovery *recovery = tasks->cfg.recovery;
-    struct recovery_owner owner = { .registry = tasks->cfg.registry,
-                                    .until_ms = clock_mono_ms() + RECOVERY_OWNER_TRUST_MS };
+    struct service_owner_read owner = { .registry = tasks->cfg.registry,
+                                        .until_ms = clock_mono_ms() + SERVICE_OWNER_TRUST_MS };
     struct status why;
-    if (recovery == NULL || !recovery_wants_owner(recovery)) {
+    if (recovery == NULL ||
+        !(service_owner_is_due(tasks->cfg.owner) || recovery_expects_signature(recovery))) {
         return;
     }
     struct rc rc = chain_read_owner(tasks->chain, &owner.signer.wallet, &why);
@@ -289,7 +291,7 @@ static void read_owner(struct tasks *tasks) {
         return;
     }
     owner.signer.may_be_contract = chain_may_be_contract(tasks->chain, &owner.signer.wallet);
-    recovery_set_owner(recovery, &owner);
+    service_owner_set(tasks->cfg.owner, &owner);
 }
 
 static RC do_hash(struct tasks *tasks, struct bootstrap_hashes *out) {

@@ -15,7 +15,8 @@
 /* The frame limit between members: the largest possible record plus two full version vectors. */
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
-struct audit; /* state/audit.h */
+struct audit;         /* state/audit.h */
+struct service_owner; /* state/owner.h */
 
 /* Set up before the workers start, unchanged while they run. */
 struct service_shared {
@@ -33,6 +34,7 @@ struct service_shared {
     uint64_t kms_app_id;
     uint64_t chain_id; /* This and the next are the domain of statements. */
     struct wallet kms_registry;
+    struct service_owner *owner;   /* KMSRegistry's. */
     struct wallet kms_generations; /* The contract. Zero: none. */
     /* Members must have the same contract, because the cluster has or may have rotated. NULL: never. */
     atomic_bool *requires_generations;

@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 
-#include "base/auth_rules.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "crypto/hkdf.h"
@@ -20,9 +19,6 @@
 #define TICKET_BYTES (8 + APPROVAL_DECISION_BYTES)
 #define PLAIN_BYTES (APPROVAL_CLAIM_TEXT_BYTES + APPROVAL_CLAIM_NONCE_BYTES)
 #define CHALLENGE_BYTES (PLAIN_BYTES + AGE_OVERHEAD_BYTES_MAX)
-
-/* Each call reads all decisions, and may make the node pull from the other members. */
-static const struct auth_bucket_rate call_rate = { .per_minute = 1200, .burst_count = 100 };
 
 /* One run of a method. */
 struct run {
@@ -182,8 +178,10 @@ static RC list_out(const struct run *run, Novakms__V1__ListApprovalsResponse *ou
     return list_waiting_out(run, out);
 }
 
-static enum service_outcome run_list(struct service_worker *worker, struct service_call *call,
-                                     const void *in, void *out) {
+enum service_outcome service_list_approvals(struct service_worker *worker,
+                                            struct service_call *call,
+                                            const Novakms__V1__ListApprovalsRequest *in,
+                                            Novakms__V1__ListApprovalsResponse *out) {
     (void)worker, (void)in;
     AUTO(run_close) struct run run = { .admission = call->state, .call = call };
     enum service_outcome outcome = read_latest(&run);
@@ -196,26 +194,25 @@ static enum service_outcome run_list(struct service_worker *worker, struct servi
 
 /* ---- Challenges ---- */
 
-static bool find_custodian(struct run *run, const char *text) {
+static bool find_custodian(struct run *run, const char *text, struct status *why) {
     const struct custodians *custodians = run->admission->cfg.custodians;
     struct age_recipient recipient;
     if (age_recipient_read(span_str(text), &recipient).err != E_OK) {
-        status_set(&run->call->why, STATUS_INVALID_ARGUMENT,
+        status_set(why, STATUS_INVALID_ARGUMENT,
                    "recipient: must be an age recipient, \"age1...\" as age-keygen prints it");
         return false;
     }
     memcpy(run->decision.custodian, recipient.key, sizeof(run->decision.custodian));
     run->number = custodians_find(custodians, &recipient);
     if (run->number == 0) {
-        status_set(&run->call->why, STATUS_NOT_FOUND,
-                   "recipient: is not a custodian of this node's build");
+        status_set(why, STATUS_NOT_FOUND, "recipient: is not a custodian of this node's build");
     }
     return run->number != 0;
 }
 
 /* Fills run->number, and the fields of run->decision that the custodian chooses. */
-static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in) {
-    struct status *why = &run->call->why;
+static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in,
+                        struct status *why) {
     if (in == NULL || in->measurement.len != APPROVAL_MEASUREMENT_BYTES ||
         span_is_zero((struct span){ in->measurement.data, in->measurement.len })) {
         status_set(why, STATUS_INVALID_ARGUMENT, "measurement: must have %d bytes, not all zero",
@@ -224,7 +221,7 @@ static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in
     }
     memcpy(run->decision.measurement, in->measurement.data, APPROVAL_MEASUREMENT_BYTES);
     run->decision.until_unix_s = in->until_unix_s;
-    return find_custodian(run, in->recipient);
+    return find_custodian(run, in->recipient, why);
 }
 
 static bool check_until(struct run *run) {
@@ -286,12 +283,13 @@ static RC challenge_out(struct run *run, Novakms__V1__GetApprovalChallengeRespon
     return seal_challenge(run, writer_span(&ticket), &out->challenge);
 }
 
-static enum service_outcome run_challenge(struct service_worker *worker, struct service_call *call,
-                                          const void *request, void *out) {
+enum service_outcome
+service_get_approval_challenge(struct service_worker *worker, struct service_call *call,
+                               const Novakms__V1__GetApprovalChallengeRequest *in,
+                               Novakms__V1__GetApprovalChallengeResponse *out) {
     (void)worker;
-    const Novakms__V1__GetApprovalChallengeRequest *in = request;
     AUTO(run_close) struct run run = { .admission = call->state, .call = call };
-    if (!decision_in(&run, in->decision) || !check_until(&run)) {
+    if (!decision_in(&run, in->decision, &call->why) || !check_until(&run)) {
         return SERVICE_FAILED;
     }
     enum service_outcome outcome = read_latest(&run);
@@ -327,6 +325,20 @@ static RC check_response(struct run *run, const Novakms__V1__SubmitApprovalReque
     return is_met ? OK : ERR(BAD_AUTH);
 }
 
+RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitApprovalRequest *in) {
+    struct run *run = arena_take(m->arena, sizeof(*run));
+    ENSURE(run != NULL, NOMEM);
+    *run = (struct run){ .admission = m->state };
+    m->state = run;
+    ENSURE(decision_in(run, in->decision, &m->why), INVALID);
+    admission_look(run->admission, &run->view);
+    ENSURE(admission_can_agree(run->admission, &run->view, &m->why), UNAVAILABLE);
+    return check_response(run, in).err == E_OK
+               ? OK
+               : FAIL(&m->why, DENIED,
+                      "nonce: does not match a current challenge of this node for this decision");
+}
+
 static void log_decision(const struct run *run) {
     char measurement[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
     const struct approval_decision *d = &run->decision;
@@ -339,22 +351,18 @@ static void log_decision(const struct run *run) {
                d->until_unix_s);
 }
 
-static enum service_outcome store_decision(struct run *run,
-                                           const Novakms__V1__SubmitApprovalRequest *in) {
+/* Uses the view for which the response was verified. */
+static enum service_outcome store_decision(struct run *run) {
     struct service_call *call = run->call;
     struct store_stamp stamp = STORE_STAMP_NONE;
-    if (read_ledger(run) != SERVICE_ANSWERED) {
-        return SERVICE_FAILED;
-    }
-    if (check_response(run, in).err != E_OK) {
-        status_set(&call->why, STATUS_PERMISSION_DENIED,
-                   "nonce: does not match a current challenge of this node for this decision");
-        return SERVICE_FAILED;
+    struct rc rc = admission_ledger_read(run->admission, &run->view, &run->ledger);
+    if (rc.err != E_OK) {
+        return fail(run, rc);
     }
     if (!approval_may_add(&run->ledger.rules, &run->decision, &call->why)) {
         return SERVICE_FAILED;
     }
-    struct rc rc = admission_decision_write(run->admission, &run->view, &run->decision, &stamp);
+    rc = admission_decision_write(run->admission, &run->view, &run->decision, &stamp);
     if (rc.err != E_OK) {
         return fail(run, rc);
     }
@@ -385,14 +393,15 @@ static enum service_outcome await_majority(const struct service_shared *shared,
     return SERVICE_WAITS;
 }
 
-static enum service_outcome run_submit(struct service_worker *worker, struct service_call *call,
-                                       const void *request, void *response) {
-    const Novakms__V1__SubmitApprovalRequest *in = request;
-    Novakms__V1__SubmitApprovalResponse *out = response;
-    AUTO(run_close) struct run run = { .admission = call->state, .call = call };
+enum service_outcome service_submit_approval(struct service_worker *worker,
+                                             struct service_call *call,
+                                             const Novakms__V1__SubmitApprovalRequest *in,
+                                             Novakms__V1__SubmitApprovalResponse *out) {
+    (void)in;
+    AUTO(run_close) struct run run = *(const struct run *)call->state;
     struct approval_tally tally;
-    if (!decision_in(&run, in->decision) ||
-        (call->written.count == 0 && store_decision(&run, in) != SERVICE_ANSWERED)) {
+    run.call = call;
+    if (call->written.count == 0 && store_decision(&run) != SERVICE_ANSWERED) {
         return SERVICE_FAILED;
     }
     enum service_outcome outcome = await_majority(worker->shared, call);
@@ -403,84 +412,4 @@ static enum service_outcome run_submit(struct service_worker *worker, struct ser
     approval_count(&run.ledger.rules, run.decision.measurement, &tally);
     struct rc rc = approval_out(&run, &tally, &out->approval);
     return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
-}
-
-/* ---- The generated service ---- */
-
-static bool take_token(struct admission *a, uint64_t now_ms) {
-    (void)pthread_mutex_lock(&a->mutex);
-    if (a->bucket.at_ms == 0) {
-        auth_bucket_fill(&a->bucket, call_rate, now_ms);
-    }
-    auth_bucket_refill(&a->bucket, call_rate, now_ms);
-    bool has_token = auth_bucket_take(&a->bucket);
-    (void)pthread_mutex_unlock(&a->mutex);
-    return has_token;
-}
-
-static void serve(Novakms__V1__ApprovalService_Service *generated,
-                  const struct service_method *method, const void *in, ProtobufCClosure closure,
-                  void *closure_data) {
-    const struct approval_service *service = (struct approval_service *)generated;
-    const struct service_request request = { .call = rpc_call_from(closure_data),
-                                             .method = method,
-                                             .in = in,
-                                             .closure = closure,
-                                             .app_id = AUTH_APP_ID_CLUSTER,
-                                             .state = service->admission,
-                                             .is_unauthenticated = true };
-    struct status why;
-    if (service->admission == NULL) {
-        status_set(&why, STATUS_FAILED_PRECONDITION,
-                   "this node does not require approval: its custodians' file has no line "
-                   "\"approval on\", or it is a development node");
-    } else if (!take_token(service->admission, uv_now(rpc_call_loop(request.call)))) {
-        status_set(&why, STATUS_RESOURCE_EXHAUSTED,
-                   "too many approval requests at once; try again");
-    } else {
-        service_kms_run(service->kms, &request);
-        return;
-    }
-    rpc_call_fail(request.call, &why, NULL);
-}
-
-static void list_approvals(Novakms__V1__ApprovalService_Service *service,
-                           const Novakms__V1__ListApprovalsRequest *in,
-                           Novakms__V1__ListApprovalsResponse_Closure closure, void *closure_data) {
-    static const struct service_method method = { "list_approvals",
-                                                  &novakms__v1__list_approvals_response__descriptor,
-                                                  run_list };
-    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
-}
-
-static void get_challenge(Novakms__V1__ApprovalService_Service *service,
-                          const Novakms__V1__GetApprovalChallengeRequest *in,
-                          Novakms__V1__GetApprovalChallengeResponse_Closure closure,
-                          void *closure_data) {
-    static const struct service_method method = {
-        "get_approval_challenge", &novakms__v1__get_approval_challenge_response__descriptor,
-        run_challenge
-    };
-    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
-}
-
-static void submit(Novakms__V1__ApprovalService_Service *service,
-                   const Novakms__V1__SubmitApprovalRequest *in,
-                   Novakms__V1__SubmitApprovalResponse_Closure closure, void *closure_data) {
-    static const struct service_method method = {
-        "submit_approval", &novakms__v1__submit_approval_response__descriptor, run_submit
-    };
-    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
-}
-
-void approval_service_init(struct approval_service *service, struct admission *admission,
-                           struct service_kms *kms) {
-    *service = (struct approval_service){
-        .service = { .base = NOVAKMS__V1__APPROVAL_SERVICE__BASE_INIT,
-                     .list_approvals = list_approvals,
-                     .get_approval_challenge = get_challenge,
-                     .submit_approval = submit },
-        .admission = admission,
-        .kms = kms,
-    };
 }

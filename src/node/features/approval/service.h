@@ -1,21 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ApprovalService on one worker. Its callers have no identity: a custodian decrypts a challenge that names one
- * decision. It has no state of its own, so unauthenticated clients may request any number of challenges. */
+/* The handlers of ApprovalService. Its callers have no identity: a custodian decrypts a challenge that names one
+ * decision. Challenges need no memory, so unauthenticated clients may request any number of them. The functions
+ * run on the call's worker, and a call's state begins as the struct admission. */
 #pragma once
 
-#include <novakms/v1/approval.pb-c.h>
+#include "dispatch/method.h"
 
-#include "dispatch/run.h"
-#include "features/approval/admission.h"
+SERVICE_HANDLER(list_approvals, ListApprovalsRequest, ListApprovalsResponse);
+SERVICE_HANDLER(get_approval_challenge, GetApprovalChallengeRequest, GetApprovalChallengeResponse);
+SERVICE_HANDLER(submit_approval, SubmitApprovalRequest, SubmitApprovalResponse);
 
-/* Embedded. It needs no closing. */
-struct approval_service {
-    /* First: the generated code passes its address. */
-    Novakms__V1__ApprovalService_Service service;
-    struct admission *admission; /* NULL: approval is off, and every call fails. */
-    struct service_kms *kms;     /* Of the same worker. */
-};
-
-/* Borrows both while calls run. */
-void approval_service_init(struct approval_service *service, struct admission *admission,
-                           struct service_kms *kms);
+/* Verifies the custodian's response, and leaves the decision in m->state. */
+RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitApprovalRequest *in);

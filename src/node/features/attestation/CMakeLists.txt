@@ -1,3 +1,3 @@
 nova_module(feature_attestation
-  SOURCES feature.c issuer.c members.c pages.c service.c
+  SOURCES methods.c feature.c issuer.c members.c pages.c service.c
   MODULES dispatch odyn attestation)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* NodeService.GetAttestation. A request with a nonce waits for the issuer's thread (features/attestation/issuer.h). */
+#include "features/attestation/service.h"
+
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "dispatch/call.h"
-#include "dispatch/node_service.h"
+#include "features/attestation/feature.h"
 #include "rpc/server.h"
 
 #define RETRY_MS 250u
@@ -71,7 +72,7 @@ static void done_cb(void *ctx, const struct attest_order *order, struct span doc
     }
 }
 
-static void order_document(const struct service_node *node, ProtobufCBinaryData nonce,
+static void order_document(const struct method_call *m, ProtobufCBinaryData nonce,
                            Novakms__V1__GetAttestationResponse_Closure closure,
                            struct rpc_call *call) {
     const struct service_caller *caller = rpc_call_context(call); /* NULL without a certificate. */
@@ -81,7 +82,7 @@ static void order_document(const struct service_node *node, ProtobufCBinaryData 
         return;
     }
     atomic_init(&waiting->owner_count, 2);
-    waiting->worker = node->cfg.worker;
+    waiting->worker = service_kms_waits(m->env->workers[m->worker_idx].kms)->cfg.worker;
     waiting->call = call;
     waiting->closure = closure;
     struct attest_order order = { .nonce_len = nonce.len, .done_cb = done_cb, .ctx = waiting };
@@ -89,11 +90,12 @@ static void order_document(const struct service_node *node, ProtobufCBinaryData 
     if (caller != NULL && caller->is_kms_member) {
         order.is_member = true;
         order.member = caller->wallet;
-        attest_members_hear(node->cfg.members, &caller->wallet);
+        attest_members_hear(attest_members_of(m->env), &caller->wallet);
     }
     struct rpc_error_details details = { 0 };
     struct status why = { 0 };
-    if (attest_issuer_order(node->cfg.issuer, &order, &details.retry_after_ms, &why).err != E_OK) {
+    if (attest_issuer_order(attest_issuer_of(m->env), &order, &details.retry_after_ms, &why).err !=
+        E_OK) {
         free(waiting);
         rpc_call_fail(call, &why, &details);
         return;
@@ -101,14 +103,14 @@ static void order_document(const struct service_node *node, ProtobufCBinaryData 
     rpc_call_on_end(call, ended_cb, waiting);
 }
 
-static void respond_from_cache(const struct service_node *node,
+static void respond_from_cache(const struct method_call *m,
                                Novakms__V1__GetAttestationResponse_Closure closure,
                                struct rpc_call *call) {
     struct writer document = { arena_take(rpc_call_arena(call), ATTESTATION_DOCUMENT_BYTES_MAX), 0,
                                ATTESTATION_DOCUMENT_BYTES_MAX };
     struct status why = out_of_memory;
     if (document.ptr == NULL ||
-        attest_issuer_cached(node->cfg.issuer, &document, &why).err != E_OK) {
+        attest_issuer_cached(attest_issuer_of(m->env), &document, &why).err != E_OK) {
         rpc_call_fail(call, &why, &(struct rpc_error_details){ .retry_after_ms = RETRY_MS });
         return;
     }
@@ -117,24 +119,21 @@ static void respond_from_cache(const struct service_node *node,
     closure(&out, call);
 }
 
-void service_node_get_attestation(Novakms__V1__NodeService_Service *service,
-                                  const Novakms__V1__GetAttestationRequest *in,
-                                  Novakms__V1__GetAttestationResponse_Closure closure,
-                                  void *closure_data) {
-    const struct service_node *node = (const struct service_node *)service;
-    struct rpc_call *call = rpc_call_from(closure_data);
+void attest_get(const struct method_call *m, const Novakms__V1__GetAttestationRequest *in,
+                Novakms__V1__GetAttestationResponse_Closure closure) {
+    struct rpc_call *call = m->rpc;
     struct status why = { 0 };
     if (in->nonce.len > ATTESTATION_NONCE_BYTES_MAX) {
         status_set(&why, STATUS_INVALID_ARGUMENT, "nonce: has %zu bytes; it must have at most %d",
                    in->nonce.len, ATTESTATION_NONCE_BYTES_MAX);
         rpc_call_fail(call, &why, NULL);
-    } else if (node->cfg.issuer == NULL) {
+    } else if (attest_issuer_of(m->env) == NULL) {
         status_set(&why, STATUS_FAILED_PRECONDITION,
                    "a development node runs in no enclave, so it has no attestation document");
         rpc_call_fail(call, &why, NULL);
     } else if (in->nonce.len == 0) {
-        respond_from_cache(node, closure, call);
+        respond_from_cache(m, closure, call);
     } else {
-        order_document(node, in->nonce, closure, call);
+        order_document(m, in->nonce, closure, call);
     }
 }

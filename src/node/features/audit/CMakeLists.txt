@@ -1,3 +1,3 @@
 nova_module(feature_audit
-  SOURCES feature.c pages.c records.c service.c writer.c
+  SOURCES methods.c feature.c pages.c records.c service.c writer.c
   MODULES dispatch)

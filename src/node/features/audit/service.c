@@ -248,36 +248,3 @@ enum service_outcome service_read_audit(const struct service_worker *worker,
     service_audit_use(worker, call, AUDIT_LOG_READ, SPAN_EMPTY, 0);
     return SERVICE_ANSWERED;
 }
-
-/* ---- AuditService ---- */
-
-static enum service_outcome run_read(struct service_worker *worker, struct service_call *call,
-                                     const void *in, void *out) {
-    /* The registry has no app 0, which would be KMSRegistry's owner here. */
-    return call->caller->app_id == 0 ? service_fail_internal(call, ERR(DENIED))
-                                     : service_read_audit(worker, call, call->state, in, out);
-}
-
-static void read_audit(Novakms__V1__AuditService_Service *service,
-                       const Novakms__V1__ReadAuditRequest *in,
-                       Novakms__V1__ReadAuditResponse_Closure closure, void *closure_data) {
-    static const struct service_method method = { "read_audit",
-                                                  &novakms__v1__read_audit_response__descriptor,
-                                                  run_read };
-    const struct audit_service *self = (const struct audit_service *)service;
-    const struct service_request request = { .call = rpc_call_from(closure_data),
-                                             .method = &method,
-                                             .in = in,
-                                             .closure = (ProtobufCClosure)closure,
-                                             .state = self->status };
-    service_kms_run_for_caller(self->kms, &request);
-}
-
-void audit_service_init(struct audit_service *service, struct service_kms *kms,
-                        struct service_status *status) {
-    *service = (struct audit_service){
-        .service = { .base = NOVAKMS__V1__AUDIT_SERVICE__BASE_INIT, .read_audit = read_audit },
-        .kms = kms,
-        .status = status,
-    };
-}

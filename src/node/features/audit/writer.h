@@ -41,7 +41,7 @@ void audit_writer_close(struct audit_writer *writer);
 void audit_writer_write(struct audit_writer *writer, bool is_cluster_only);
 /* Deletes the oldest segments of streams that are over their budget. If all together are still over the budget,
  * the largest streams of instances shrink; those of owners only if they exceed it without the instances. Records
- * each gap first (gaps.h). Walks the log only if this node has written since the last call,
+ * each gap first (state/audit_gaps.h). Walks the log only if this node has written since the last call,
  * and the log is large enough to need it. */
 void audit_writer_trim(struct audit_writer *writer);
 /* As audit_gaps_note_majority. Returns false if the node cannot write now. */

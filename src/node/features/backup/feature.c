@@ -1,26 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects BackupService to the node. The recovery feature adds the hooks that need it. */
+/* Connects BackupService to the node. */
 #include "features/backup/feature.h"
 
 #include <stdlib.h>
 
 #include "features/backup/pages.h"
 
-static struct service_waits *waits_cb(void *ctx, const uv_loop_t *loop) {
-    const struct feature_env *env = ctx;
-    uint32_t idx = 0;
-    while (env->workers[idx].loop != loop) {
-        idx++;
-        ASSERT(idx < env->worker_count);
-    }
-    return service_kms_waits(env->workers[idx].kms);
-}
-
 static RC init_cb(struct feature_env *env, void **state) {
     const struct backup_service_cfg cfg = {
         .shared = &env->shared,
         .status = env->status,
-        .waits = waits_cb,
         .ask_members = env->ask_members,
         .ctx = env,
     };

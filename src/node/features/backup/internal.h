@@ -3,11 +3,8 @@
 #pragma once
 
 #include "crypto/xaes.h"
+#include "dispatch/signed.h"
 #include "features/backup/service.h"
-#include "rpc/server.h"
-
-/* The files for which a stranded node (state/stranded.h) accepts a call. */
-enum backup_stranded { BACKUP_STRANDED_NONE, BACKUP_STRANDED_UNPROVEN, BACKUP_STRANDED_ANY };
 
 /* One call. */
 struct backup_call {
@@ -15,7 +12,6 @@ struct backup_call {
     struct rpc_call *call;
     uint64_t now_unix_ms;
     bool is_stranded;
-    enum backup_stranded stranded_files;
     struct backup_header header; /* The file's header. */
     struct xaes_key key;         /* The file's key, which the call closes. */
     /* Set with the header. Stored values are encrypted under the root, whatever the file's generation. */
@@ -24,17 +20,19 @@ struct backup_call {
     struct wallet delegate; /* The permitted wallet; zero if the owner signed. */
     struct status why;
 };
-struct backup_call backup_call_begin(void *service, void *closure_data);
+struct backup_call backup_call_begin(const struct method_call *m);
 /* Fails the call. */
 void backup_call_fail(struct backup_call *c, struct rc rc);
 
-/* Checks that the caller is the owner, or has the owner's permission to take backups. */
-RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
-                           const Novakms__V1__SignedUntil *permission);
+/* Completes a claim that has its right and terms, and passes its text to method_claim. */
+RC backup_claim_submit(struct method_call *m, struct backup_claim *claim,
+                       struct method_signatures given);
 /* Sets the id, the secret's hash and the key for a new file, of the newest generation. */
 RC backup_call_new_file(struct backup_call *c);
 /* Sets the header and the key of an existing file. DENIED unless the file is of a generation in use. */
 RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
+/* Sets the key again, after it was closed. */
+RC backup_call_derive_key(struct backup_call *c);
 /* Decrypts a head of that file. MALFORMED. */
 RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct backup_head *out);
 /* Returns the newest generation in use now. Call it after the header is set. */
@@ -42,16 +40,13 @@ uint32_t backup_call_newest(const struct backup_call *c);
 void backup_summary_fill(const struct backup_call *c, const struct backup_head *head,
                          Novakms__V1__BackupSummary *out);
 
-/* Checks the owner's signature of a restore, as backup_pass_restore. */
-RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
-                             struct backup_claim *claim);
 /* Returns true if the cluster is awaiting a restore after a recovery. */
 bool backup_is_held(const struct backup_call *c);
 
-/* ShowBackup and RestoreBackup. */
-void backup_show(Novakms__V1__BackupService_Service *service,
-                 const Novakms__V1__ShowBackupRequest *in,
-                 Novakms__V1__ShowBackupResponse_Closure closure, void *closure_data);
-void backup_restore(Novakms__V1__BackupService_Service *service,
-                    const Novakms__V1__RestoreBackupRequest *in,
-                    Novakms__V1__RestoreBackupResponse_Closure closure, void *closure_data);
+/* ShowBackup and RestoreBackup. Their texts name the file's contents, so the checks open its last head. */
+RC backup_claim_show(struct method_call *m, const Novakms__V1__ShowBackupRequest *in);
+RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupRequest *in);
+void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupRequest *in,
+                 Novakms__V1__ShowBackupResponse_Closure closure);
+void backup_restore(const struct method_call *m, const Novakms__V1__RestoreBackupRequest *in,
+                    Novakms__V1__RestoreBackupResponse_Closure closure);

@@ -311,7 +311,7 @@ static RC finish(struct restore_job *job, const struct backup_step *step, struct
     if (job->claim.terms.has_more) {
         TRY(join_series(job, true, step->now_unix_ms, why));
     } else if (is_full(&job->claim)) {
-        ENSURE(job->cfg->serve_data(job->cfg->ctx, why), AGAIN);
+        ENSURE(job->cfg->serve_data(job->cfg->serve_data_ctx, why), AGAIN);
     } else {
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
     }

@@ -5,9 +5,10 @@
 #pragma once
 
 #include "dispatch/values.h"
-#include "features/backup/pass.h"
 #include "features/backup/restorer.h"
 #include "features/backup/service.h"
+#include "formats/backup_claim.h"
+#include "formats/permission.h"
 
 #define RESTORE_ID_BYTES 16
 #define RESTORE_RENAMED_COUNT_MAX 32

@@ -10,7 +10,7 @@
 #include "crypto/sha256.h"
 #include "dispatch/call.h"
 #include "dispatch/waits.h"
-#include "features/backup/pass.h"
+#include "formats/backup_claim.h"
 #include "state/status.h"
 
 /* A restore that gets no call for this long is abandoned. */
@@ -21,15 +21,10 @@ struct restore_job; /* features/backup/restore.h */
 struct backup_service_cfg {
     const struct service_shared *shared; /* This and `status` are borrowed while calls run. */
     struct service_status *status;
-    /* As in struct pass_judge. */
-    RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
-    /* Likewise for taking and checking backups, which must work without the chain. */
-    RC (*check_taker)(void *ctx, struct span text, struct span signature, struct status *why);
     /* Ends the wait for a restore, so that data is served again. Returns false with *why if that is
      * not possible yet. */
     bool (*serve_data)(void *ctx, struct status *why);
-    /* Returns the waiting calls of the worker that runs this loop. */
-    struct service_waits *(*waits)(void *ctx, const uv_loop_t *loop);
+    void *serve_data_ctx;
     /* A call waits for the members: replica_next has work. NULL: there are no members. */
     void (*ask_members)(void *ctx);
     void *ctx;
@@ -51,18 +46,17 @@ struct backup_followed {
 
 /* Embedded; zero is closed. */
 struct backup_service {
-    Novakms__V1__BackupService_Service service; /* First: the generated code passes its address. */
     struct backup_service_cfg cfg;
     struct backup_followed followed[BACKUP_FOLLOWED_COUNT_MAX]; /* Guarded by the store's lock. */
     pthread_mutex_t mutex;                                      /* Guards `restore`. */
     struct restore_job *restore; /* The restore that is in progress or was the last; or NULL. */
 };
 
-/* Returns a request's signature, borrowed from it. Accepts NULL. */
-struct pass_signed service_signed_of(const Novakms__V1__SignedUntil *in);
-
 /* Copies cfg. */
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg);
+/* Sets cfg.serve_data and its ctx. Call it before the workers start. */
+void backup_service_on_restored(struct backup_service *service,
+                                bool (*serve_data)(void *ctx, struct status *why), void *ctx);
 /* Frees a restore that was abandoned. now_ms is monotonic. Call it every few seconds. */
 void backup_service_expire(struct backup_service *service, uint64_t now_ms);
 /* Call it when no call is running. Accepts a closed service. */

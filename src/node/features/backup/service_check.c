@@ -13,9 +13,6 @@ static RC check(struct backup_call *c, const Novakms__V1__CheckBackupRequest *in
                 struct backup_position *position) {
     const struct backup_chunk chunk = { { in->head.data, in->head.len },
                                         { in->body.data, in->body.len } };
-    c->stranded_files = BACKUP_STRANDED_ANY;
-    TRY(backup_call_check_taker(c, in->pass, in->permission));
-    rpc_call_trust(c->call);
     TRY(backup_call_read_header(c, in->header));
     if (chunk.head.len == 0) {
         return OK;
@@ -30,14 +27,13 @@ static RC check(struct backup_call *c, const Novakms__V1__CheckBackupRequest *in
     return OK;
 }
 
-void backup_check(Novakms__V1__BackupService_Service *service,
-                  const Novakms__V1__CheckBackupRequest *in,
-                  Novakms__V1__CheckBackupResponse_Closure closure, void *closure_data) {
+void backup_check(const struct method_call *m, const Novakms__V1__CheckBackupRequest *in,
+                  Novakms__V1__CheckBackupResponse_Closure closure) {
     Novakms__V1__CheckBackupResponse out = NOVAKMS__V1__CHECK_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
     struct backup_position position = { 0 };
     uint64_t began_us = clock_mono_us();
-    struct backup_call c = backup_call_begin(service, closure_data);
+    struct backup_call c = backup_call_begin(m);
     struct rc rc = check(&c, in, &position);
     xaes_key_close(&c.key);
     if (rc.err != E_OK) {
@@ -47,14 +43,13 @@ void backup_check(Novakms__V1__BackupService_Service *service,
     backup_summary_fill(&c, &position.head, &summary);
     out.summary = position.head.is_end ? &summary : NULL;
     out.work_us = clock_mono_us() - began_us;
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 /* ---- ConfirmBackup ---- */
 
 static RC confirm(struct backup_call *c, const Novakms__V1__ConfirmBackupRequest *in) {
     struct backup_position end;
-    TRY(backup_call_check_taker(c, in->pass, in->permission));
     TRY(backup_call_read_header(c, in->header));
     TRY(backup_call_position(c, in->end, &end));
     if (!end.head.is_end) {
@@ -74,16 +69,15 @@ static RC confirm(struct backup_call *c, const Novakms__V1__ConfirmBackupRequest
     return service_last_backup_note(&own, &last);
 }
 
-void backup_confirm(Novakms__V1__BackupService_Service *service,
-                    const Novakms__V1__ConfirmBackupRequest *in,
-                    Novakms__V1__ConfirmBackupResponse_Closure closure, void *closure_data) {
+void backup_confirm(const struct method_call *m, const Novakms__V1__ConfirmBackupRequest *in,
+                    Novakms__V1__ConfirmBackupResponse_Closure closure) {
     const Novakms__V1__ConfirmBackupResponse out = NOVAKMS__V1__CONFIRM_BACKUP_RESPONSE__INIT;
-    struct backup_call c = backup_call_begin(service, closure_data);
+    struct backup_call c = backup_call_begin(m);
     struct rc rc = confirm(&c, in);
     xaes_key_close(&c.key);
     if (rc.err != E_OK) {
         backup_call_fail(&c, rc);
         return;
     }
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }

@@ -30,7 +30,8 @@
 
 /* One call, in its arena. */
 struct reading {
-    struct service_wait wait; /* First. */
+    struct service_wait wait;    /* First. */
+    struct service_waits *waits; /* The worker's. */
     struct backup_call call;
     const Novakms__V1__ReadBackupRequest *in;
     Novakms__V1__ReadBackupResponse_Closure closure;
@@ -143,15 +144,20 @@ static bool was_verified(struct reading *r) {
     return was;
 }
 
-static RC check_caller(struct reading *r) {
+RC backup_claim_read(struct method_call *m, const Novakms__V1__ReadBackupRequest *in) {
+    struct reading *r = arena_take(m->arena, sizeof(*r));
+    ENSURE(r != NULL, NOMEM);
+    *r = (struct reading){ .call = backup_call_begin(m), .began_us = clock_mono_us() };
+    m->state = r;
     struct writer w = { r->verified.digest, 0, sizeof(r->verified.digest) };
-    TRY(add_digest(&w, r->in->pass));
-    TRY(add_digest(&w, r->in->permission));
-    if (r->in->follow && was_verified(r)) {
-        return OK;
+    TRY(add_digest(&w, in->pass));
+    TRY(add_digest(&w, in->permission));
+    TRY(backup_claim_taking(m, in->pass, in->permission));
+    m->claim.was_verified = in->follow && was_verified(r);
+    if (!m->claim.was_verified) {
+        r->verified.at_us = r->began_us;
     }
-    r->verified.at_us = r->began_us;
-    return backup_call_check_taker(&r->call, r->in->pass, r->in->permission);
+    return OK;
 }
 
 /* ---- The proof ---- */
@@ -183,11 +189,10 @@ static void abandon_cb(struct service_wait *wait) {
 static RC park(struct reading *r) {
     const struct backup_service_cfg *cfg = &r->call.service->cfg;
     const uv_loop_t *loop = rpc_call_loop(r->call.call);
-    struct service_waits *waits = cfg->waits(cfg->ctx, loop);
     uint64_t now_ms = uv_now(loop);
     uint64_t deadline_at_ms = rpc_call_deadline_at_ms(r->call.call);
     uint64_t wait_ms = deadline_at_ms > now_ms ? (deadline_at_ms - now_ms) / 2 : 0;
-    if (!service_waits_has_capacity(waits, r->call.call)) {
+    if (!service_waits_has_capacity(r->waits, r->call.call)) {
         return FAIL(&r->call.why, UNAVAILABLE, "too many calls are waiting on this node");
     }
     r->is_parked = true;
@@ -198,7 +203,7 @@ static RC park(struct reading *r) {
         .resume = resume_cb,
         .abandon = abandon_cb,
     };
-    service_waits_add(waits, &r->wait);
+    service_waits_add(r->waits, &r->wait);
     if (cfg->ask_members != NULL) {
         cfg->ask_members(cfg->ctx);
     }
@@ -279,6 +284,17 @@ static RC take(struct reading *r) {
     return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
 }
 
+/* The event is in the store before the first chunk is read, so the file contains it. */
+static void log_backup(const struct backup_call *c) {
+    struct audit *audit = c->service->cfg.shared->audit;
+    char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
+    hex_encode((struct span){ c->header.id, sizeof(c->header.id) }, id);
+    audit_note(audit, AUDIT_BACKUP_TAKEN, &c->delegate, "by=%s id=%s%s",
+               wallet_is_zero(&c->delegate) ? "owner" : "delegate", id,
+               c->header.is_unproven ? " unproven=yes" : "");
+    audit_commit(audit);
+}
+
 static RC read_chunk(struct reading *r) {
     bool is_version_2 = r->call.header.version == BACKUP_VERSION_2;
     if (r->needs_proof && (is_version_2 || !r->position.has_head || r->proof_moment != 0)) {
@@ -286,6 +302,11 @@ static RC read_chunk(struct reading *r) {
     }
     if (is_version_2 && !r->position.has_head) {
         TRY(set_history(&r->call));
+    }
+    if (!r->position.has_head) { /* A file that is refused must not be logged as taken. */
+        TRY(check_newest(&r->call));
+        TRY(check_not_held(&r->call));
+        log_backup(&r->call);
     }
     TRY(take(r));
     if (r->needs_proof && r->backup.is_whole) {
@@ -371,26 +392,16 @@ static RC begin_file(struct backup_call *c, const Novakms__V1__ReadBackupRequest
     return backup_call_new_file(c);
 }
 
-/* The event is in the store before the first chunk is read, so the file contains it. */
-static void log_backup(const struct backup_call *c) {
-    struct audit *audit = c->service->cfg.shared->audit;
-    char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
-    hex_encode((struct span){ c->header.id, sizeof(c->header.id) }, id);
-    audit_note(audit, AUDIT_BACKUP_TAKEN, &c->delegate, "by=%s id=%s%s",
-               wallet_is_zero(&c->delegate) ? "owner" : "delegate", id,
-               c->header.is_unproven ? " unproven=yes" : "");
-    audit_commit(audit);
-}
-
 static RC prepare(struct reading *r) {
     struct backup_call *c = &r->call;
     const Novakms__V1__ReadBackupRequest *in = r->in;
-    c->stranded_files = BACKUP_STRANDED_UNPROVEN;
-    TRY(check_caller(r));
-    rpc_call_trust(c->call);
     service_kv_writer(shared_of(r)->kv, r->incarnation);
     TRY(check_not_held(c));
     TRY(in->header.len == 0 ? begin_file(c, in) : backup_call_read_header(c, in->header));
+    if (c->is_stranded && !c->header.is_unproven) {
+        c->why = method_stranded;
+        return ERR(UNAVAILABLE);
+    }
     if (in->follow) {
         return recall_position(r);
     }
@@ -398,23 +409,16 @@ static RC prepare(struct reading *r) {
     if (in->header.len > 0 && in->head.len == 0 && c->header.version != BACKUP_VERSION_1) {
         return FAIL(&c->why, INVALID, "head: is required with a header");
     }
-    if (in->head.len == 0) {
-        log_backup(c);
-    }
     r->needs_proof = !c->header.is_unproven;
     return backup_call_position(c, in->head, &r->position);
 }
 
-void backup_read(Novakms__V1__BackupService_Service *service,
-                 const Novakms__V1__ReadBackupRequest *in,
-                 Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data) {
-    struct backup_call call = backup_call_begin(service, closure_data);
-    struct reading *r = arena_take(rpc_call_arena(call.call), sizeof(*r));
-    if (r == NULL) {
-        backup_call_fail(&call, ERR(NOMEM));
-        return;
-    }
-    *r =
-        (struct reading){ .call = call, .in = in, .closure = closure, .began_us = clock_mono_us() };
+void backup_read(const struct method_call *m, const Novakms__V1__ReadBackupRequest *in,
+                 Novakms__V1__ReadBackupResponse_Closure closure) {
+    struct reading *r = m->state;
+    r->call.delegate = m->caller.wallet;
+    r->in = in;
+    r->closure = closure;
+    r->waits = service_kms_waits(m->env->workers[m->worker_idx].kms);
     run(r, prepare(r));
 }

@@ -18,6 +18,7 @@ _Static_assert(BACKUP_HOLD_BYTES == REPLICA_HOLD_BYTES, "a restore text names th
 
 /* The parsed request of one call. */
 struct request {
+    struct backup_call call;
     const Novakms__V1__RestoreBackupRequest *in;
     struct backup_head end;
     struct backup_wanted wanted;
@@ -41,44 +42,61 @@ static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool i
     return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is incomplete");
 }
 
-/* ---- ShowBackup ---- */
-
-/* Anyone who has the file may learn its date and counts: the owner must see them before signing. */
-static RC show(struct backup_call *c, const Novakms__V1__ShowBackupRequest *in,
-               struct backup_head *end) {
-    TRY(backup_call_read_header(c, in->header));
-    TRY(open_end(c, in->end, in->salvage != 0, end));
-    if (in->pass == NULL) {
-        return OK;
+/* Creates the request that the handler finds in m->state. Returns NULL without memory. */
+static struct request *begin_check(struct method_call *m) {
+    struct request *r = arena_take(m->arena, sizeof(*r));
+    if (r != NULL) {
+        *r = (struct request){ .call = backup_call_begin(m) };
     }
-    struct backup_claim claim = { .right = BACKUP_RESTORE_1, .terms.app_id = in->app_id };
-    memcpy(claim.terms.id, c->header.id, sizeof(claim.terms.id));
-    TRY(backup_call_check_restore(c, in->pass, &claim));
-    rpc_call_trust(c->call);
-    return OK;
+    m->state = r;
+    return r;
 }
 
-void backup_show(Novakms__V1__BackupService_Service *service,
-                 const Novakms__V1__ShowBackupRequest *in,
-                 Novakms__V1__ShowBackupResponse_Closure closure, void *closure_data) {
-    struct backup_call c = backup_call_begin(service, closure_data);
-    struct backup_head end = { 0 };
-    struct rc rc = show(&c, in, &end);
-    xaes_key_close(&c.key);
-    if (rc.err != E_OK) {
-        backup_call_fail(&c, rc);
-        return;
+/* Closes the file's key, because the handler does not run if the signature is refused. */
+static RC end_check(struct method_call *m, struct request *r, struct rc rc) {
+    xaes_key_close(&r->call.key);
+    m->why = r->call.why;
+    return rc;
+}
+
+static RC claim_restore(struct method_call *m, struct request *r,
+                        const Novakms__V1__SignedUntil *pass) {
+    /* Version 1 names only the file's id, which whoever has an old secret can copy into a forged file. */
+    if (r->claim.right == BACKUP_RESTORE_1 && r->call.generation != backup_call_newest(&r->call)) {
+        return FAIL(&m->why, DENIED,
+                    "signature: a text of version 1 cannot authorize a backup from before the last "
+                    "rotation; upgrade novakmsctl");
     }
+    return backup_claim_submit(m, &r->claim, (struct method_signatures){ .pass = pass });
+}
+
+/* ---- ShowBackup ---- */
+
+RC backup_claim_show(struct method_call *m, const Novakms__V1__ShowBackupRequest *in) {
+    struct request *r = begin_check(m);
+    ENSURE(r != NULL, NOMEM);
+    struct rc rc = backup_call_read_header(&r->call, in->header);
+    rc = rc.err == E_OK ? open_end(&r->call, in->end, in->salvage != 0, &r->end) : rc;
+    TRY(end_check(m, r, rc));
+    r->claim = (struct backup_claim){ .right = BACKUP_RESTORE_1, .terms.app_id = in->app_id };
+    memcpy(r->claim.terms.id, r->call.header.id, sizeof(r->claim.terms.id));
+    return in->pass == NULL ? OK : claim_restore(m, r, in->pass);
+}
+
+void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupRequest *in,
+                 Novakms__V1__ShowBackupResponse_Closure closure) {
+    (void)in;
+    const struct request *r = m->state;
     Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    backup_summary_fill(&c, &end, &summary);
+    backup_summary_fill(&r->call, &r->end, &summary);
     out.summary = &summary;
-    out.files_apart_ms_max = service_kv_cfg(c.service->cfg.shared->kv)->tombstone_retention_ms;
-    out.is_truncated = !end.is_end;
-    out.is_data_held = read_hold(&c, hold);
+    out.files_apart_ms_max = service_kv_cfg(m->env->shared.kv)->tombstone_retention_ms;
+    out.is_truncated = !r->end.is_end;
+    out.is_data_held = read_hold(&r->call, hold);
     out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 /* ---- The request ---- */
@@ -153,8 +171,15 @@ static RC read_request(struct backup_call *c, struct request *r) {
     TRY(open_end(c, in->end, r->salvage_count > 0, &r->end));
     TRY(read_wanted(c, in, &r->wanted));
     r->is_held = read_hold(c, r->hold);
-    TRY(read_claim(c, r));
-    return backup_call_check_restore(c, in->pass, &r->claim);
+    return read_claim(c, r);
+}
+
+RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupRequest *in) {
+    struct request *r = begin_check(m);
+    ENSURE(r != NULL, NOMEM);
+    r->in = in;
+    TRY(end_check(m, r, read_request(&r->call, r)));
+    return claim_restore(m, r, in->pass);
 }
 
 #define SAME_BYTES(a, b) \
@@ -331,12 +356,12 @@ static RC report(const struct restore_job *job, struct arena *arena,
     return list_renamed(job, arena, out);
 }
 
-static RC restore(struct backup_call *c, struct request *r, Novakms__V1__RestoreBackupResponse *out,
-                  struct status *waits_for) {
-    TRY(read_request(c, r));
+static RC restore(struct backup_call *c, const struct request *r,
+                  Novakms__V1__RestoreBackupResponse *out, struct status *waits_for) {
     if (r->in->terms != NULL && r->in->terms->selection != NULL) {
         return OK;
     }
+    TRY(backup_call_derive_key(c));
     if (pthread_mutex_trylock(&c->service->mutex) != 0) {
         return FAIL(&c->why, UNAVAILABLE, "another part is being restored; try again");
     }
@@ -346,22 +371,21 @@ static RC restore(struct backup_call *c, struct request *r, Novakms__V1__Restore
     return rc;
 }
 
-void backup_restore(Novakms__V1__BackupService_Service *service,
-                    const Novakms__V1__RestoreBackupRequest *in,
-                    Novakms__V1__RestoreBackupResponse_Closure closure, void *closure_data) {
-    struct backup_call c = backup_call_begin(service, closure_data);
+void backup_restore(const struct method_call *m, const Novakms__V1__RestoreBackupRequest *in,
+                    Novakms__V1__RestoreBackupResponse_Closure closure) {
+    (void)in;
+    const struct request *r = m->state;
+    struct backup_call c = r->call;
     Novakms__V1__RestoreBackupResponse out = NOVAKMS__V1__RESTORE_BACKUP_RESPONSE__INIT;
-    struct request request = { .in = in };
     struct status waits_for = { 0 };
-    struct rc rc = restore(&c, &request, &out, &waits_for);
+    struct rc rc = restore(&c, r, &out, &waits_for);
     xaes_key_close(&c.key);
     if (rc.err != E_OK) {
         backup_call_fail(&c, rc);
         return;
     }
     out.waits_for = waits_for.text;
-    rpc_call_trust(c.call);
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 void backup_service_expire(struct backup_service *service, uint64_t now_ms) {

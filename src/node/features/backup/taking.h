@@ -14,13 +14,16 @@ static inline struct service_own backup_call_own(const struct backup_call *c) {
     return (struct service_own){ c->service->cfg.shared, c->root, c->now_unix_ms };
 }
 
+/* Claims the text for taking backups. NOMEM. */
+RC backup_claim_taking(struct method_call *m, const Novakms__V1__SignedUntil *pass,
+                       const Novakms__V1__SignedUntil *permission);
+/* Likewise, and leaves the call in m->state for backup_read. */
+RC backup_claim_read(struct method_call *m, const Novakms__V1__ReadBackupRequest *in);
+
 /* ReadBackup, CheckBackup and ConfirmBackup. */
-void backup_read(Novakms__V1__BackupService_Service *service,
-                 const Novakms__V1__ReadBackupRequest *in,
-                 Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data);
-void backup_check(Novakms__V1__BackupService_Service *service,
-                  const Novakms__V1__CheckBackupRequest *in,
-                  Novakms__V1__CheckBackupResponse_Closure closure, void *closure_data);
-void backup_confirm(Novakms__V1__BackupService_Service *service,
-                    const Novakms__V1__ConfirmBackupRequest *in,
-                    Novakms__V1__ConfirmBackupResponse_Closure closure, void *closure_data);
+void backup_read(const struct method_call *m, const Novakms__V1__ReadBackupRequest *in,
+                 Novakms__V1__ReadBackupResponse_Closure closure);
+void backup_check(const struct method_call *m, const Novakms__V1__CheckBackupRequest *in,
+                  Novakms__V1__CheckBackupResponse_Closure closure);
+void backup_confirm(const struct method_call *m, const Novakms__V1__ConfirmBackupRequest *in,
+                    Novakms__V1__ConfirmBackupResponse_Closure closure);

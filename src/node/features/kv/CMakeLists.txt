@@ -1,3 +1,3 @@
 nova_module(feature_kv
-  SOURCES feature.c batch.c conditional.c create.c data.c derive.c token.c wallet.c
+  SOURCES methods.c feature.c batch.c conditional.c create.c data.c derive.c token.c wallet.c
   MODULES dispatch)

@@ -4,6 +4,7 @@
 #include "dispatch/call.h"
 #include "dispatch/checks.h"
 #include "dispatch/values.h"
+#include "features/kv/handlers.h"
 
 static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
     return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "dispatch/values.h"
+#include "features/kv/handlers.h"
 
 /* ---- conditional.c ---- */
 

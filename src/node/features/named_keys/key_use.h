@@ -6,6 +6,7 @@
 
 #include "dispatch/records.h"
 #include "features/named_keys/key_record.h"
+#include "features/named_keys/named_keys.h"
 
 /* A key of the caller's app, as one run of a method sees it. */
 struct key_use {

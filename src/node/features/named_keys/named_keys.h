@@ -1,9 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How an application's owner disables and enables versions of a named key. The methods of KeyService are
- * declared in dispatch/call.h. Runs on the call's worker. */
+/* The handlers for named keys, which keys.proto describes, and how an application's owner disables and
+ * enables versions. They run on the call's worker. */
 #pragma once
 
 #include "dispatch/call.h"
+
+SERVICE_HANDLER(create_key, CreateKeyRequest, CreateKeyResponse);
+SERVICE_HANDLER(describe_key, DescribeKeyRequest, DescribeKeyResponse);
+SERVICE_HANDLER(list_keys, ListKeysRequest, ListKeysResponse);
+SERVICE_HANDLER(rotate_key, RotateKeyRequest, RotateKeyResponse);
+SERVICE_HANDLER(disable_key, DisableKeyRequest, DisableKeyResponse);
+SERVICE_HANDLER(encrypt, EncryptRequest, EncryptResponse);
+SERVICE_HANDLER(decrypt, DecryptRequest, DecryptResponse);
+SERVICE_HANDLER(rewrap, RewrapRequest, RewrapResponse);
+SERVICE_HANDLER(generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse);
+SERVICE_HANDLER(batch_encrypt, BatchCipherRequest, BatchCipherResponse);
+SERVICE_HANDLER(batch_decrypt, BatchCipherRequest, BatchCipherResponse);
+SERVICE_HANDLER(batch_rewrap, BatchCipherRequest, BatchCipherResponse);
+SERVICE_HANDLER(sign, SignRequest, SignResponse);
+SERVICE_HANDLER(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse);
+SERVICE_HANDLER(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
 
 struct service_key_switch {
     const char *name;

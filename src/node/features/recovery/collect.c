@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "features/recovery/internal.h"
-#include "features/recovery/resume.h"
 #include "keys/generations.h"
 #include "state/audit.h"
 #include "state/history.h"
@@ -295,31 +294,7 @@ void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_
     *record_count = all.key_count - own.key_count;
 }
 
-bool recovery_resume(struct recovery *recovery, struct span hold, struct span signature,
-                     struct status *why) {
-    const struct service_status_cfg *cfg = service_status_cfg(recovery->cfg.status);
-    struct resume resume = { .chain_id = cfg->chain_id, .kms_registry = cfg->kms_registry };
-    char text[RESUME_TEXT_BYTES];
-    if (hold.len != sizeof(resume.hold)) {
-        status_set(why, STATUS_INVALID_ARGUMENT, "hold_id: has %zu bytes; it must have %d",
-                   hold.len, REPLICA_HOLD_BYTES);
-        return false;
-    }
-    memcpy(resume.hold, hold.ptr, sizeof(resume.hold));
-    /* If the chain cannot be read, the cached owner may be out of date. */
-    if (!service_readiness_admits(recovery->cfg.shared->readiness)) {
-        status_set(why, STATUS_UNAVAILABLE, "this node is not in service; try another node");
-        return false;
-    }
-    struct rc rc =
-        recovery_check_owner(recovery, span_str(resume_text(&resume, text)), signature, why);
-    if (rc.err == E_DENIED) {
-        status_set(why, STATUS_PERMISSION_DENIED,
-                   "signature: was not made by KMSRegistry's owner for this recovery");
-    }
-    if (rc.err != E_OK) {
-        return false;
-    }
+bool recovery_resume(struct recovery *recovery, struct span hold, struct status *why) {
     if (recovery->takeover.accept_loss != NULL &&
         recovery->takeover.accept_loss(recovery->takeover.ctx, hold)) {
         return true;

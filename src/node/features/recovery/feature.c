@@ -7,19 +7,8 @@
 #include "features/backup/feature.h"
 #include "features/recovery/pages.h"
 
-static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
-    const struct feature_env *env = ctx;
-    return recovery_check_owner(recovery_of(env), text, signature, why);
-}
-
-static RC check_taker_cb(void *ctx, struct span text, struct span signature, struct status *why) {
-    const struct feature_env *env = ctx;
-    return recovery_check_taker(recovery_of(env), text, signature, why);
-}
-
 static bool serve_data_cb(void *ctx, struct status *why) {
-    const struct feature_env *env = ctx;
-    return recovery_restored(recovery_of(env), why);
+    return recovery_restored(ctx, why);
 }
 
 static RC init_cb(struct feature_env *env, void **state) {
@@ -34,16 +23,7 @@ static RC init_cb(struct feature_env *env, void **state) {
     struct recovery *recovery = NULL;
     TRY(recovery_init(&recovery, &cfg));
     *state = recovery;
-    struct backup_service_cfg *backup = &backup_service_of(env)->cfg;
-    backup->check_owner = check_owner_cb;
-    backup->check_taker = check_taker_cb;
-    backup->serve_data = serve_data_cb;
-    /* A development node has no KMSRegistry, so its own wallet acts as the owner. */
-    if (!env->cfg->is_on_chain) {
-        const struct recovery_owner owner = { .signer.wallet = env->wallet,
-                                              .until_ms = UINT64_MAX };
-        recovery_set_owner(recovery, &owner);
-    }
+    backup_service_on_restored(backup_service_of(env), serve_data_cb, recovery);
     return OK;
 }
 

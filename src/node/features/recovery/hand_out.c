@@ -99,7 +99,7 @@ static bool find_secret(const struct recovery *r, bool accepts_stranded,
     const bool is_stranded = service_is_stranded(readiness);
     service_status_master_hash(r->cfg.status, hash);
     if (accepts_stranded && is_stranded && !service_has_standing(readiness, STANDING_EXCLUDED)) {
-        return service_stranded_check(r->cfg.shared, hash, why).err == E_OK;
+        return true;
     }
     if (service_readiness_admits(readiness) && is_set(hash, KEYS_HASH_BYTES)) {
         return true;
@@ -218,35 +218,40 @@ static bool has_share(const struct recovery *r, const struct recovery_proof *pro
     return has;
 }
 
-bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *proof,
-                      struct status *why) {
-    const struct service_shared *shared = recovery->cfg.shared;
-    uint8_t root[KEYS_HASH_BYTES];
+bool recovery_check_share(const struct recovery *recovery, const struct recovery_proof *proof,
+                          struct recovery_proven *out, struct status *why) {
     struct recovery_generations now;
-    if (!find_secret(recovery, false, root, why)) {
-        return false;
-    }
+    *out = (struct recovery_proven){ .number = proof->number, .now_ms = proof->now_ms };
+    service_status_master_hash(recovery->cfg.status, out->root);
     if (proof->secret_hash.len != 0 && proof->secret_hash.len != KEYS_HASH_BYTES) {
         status_set(why, STATUS_INVALID_ARGUMENT, "secret_hash: has %zu bytes; it must have %d",
                    proof->secret_hash.len, KEYS_HASH_BYTES);
         return false;
     }
-    recovery_read_generations(recovery, root, &now);
-    struct marks marks = { .shared = shared,
-                           .custodians = &recovery->cfg.custodians,
-                           .now_unix_ms = service_clock_unix_ms(shared->clock, proof->now_ms),
-                           .root = root,
-                           .hash = proof->secret_hash.len == 0 ? now.newest_hash
-                                                               : proof->secret_hash.ptr };
-    if (!recovery_find_generation(recovery, root, marks.hash, &marks.generation, NULL)) {
+    recovery_read_generations(recovery, out->root, &now);
+    memcpy(out->hash, proof->secret_hash.len == 0 ? now.newest_hash : proof->secret_hash.ptr,
+           sizeof(out->hash));
+    if (!recovery_find_generation(recovery, out->root, out->hash, &out->generation, NULL)) {
         return fail_not_pending(why);
     }
-    if (!has_share(recovery, proof, marks.hash)) {
+    if (!has_share(recovery, proof, out->hash)) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "proof: does not match this node's latest challenge and share %" PRIu32,
                    proof->number);
         return false;
     }
+    return true;
+}
+
+bool recovery_confirm(struct recovery *recovery, const struct recovery_proven *proof,
+                      struct status *why) {
+    const struct service_shared *shared = recovery->cfg.shared;
+    const struct marks marks = { .shared = shared,
+                                 .custodians = &recovery->cfg.custodians,
+                                 .now_unix_ms = service_clock_unix_ms(shared->clock, proof->now_ms),
+                                 .root = proof->root,
+                                 .generation = proof->generation,
+                                 .hash = proof->hash };
     if ((marks_read(&marks) >> (proof->number - 1) & 1U) != 0) {
         return true;
     }

@@ -28,15 +28,6 @@ struct submission_digests {
     uint8_t said[CUSTODIAN_COUNT_MAX][SHA256_BYTES];
 };
 
-/* A signature for backups that the owner's contract has accepted. */
-#define ACCEPTED_COUNT_MAX 32
-struct accepted {
-    struct wallet owner;
-    uint8_t text[KEYS_HASH_BYTES]; /* This and the next are keccak256 hashes. */
-    uint8_t signature[KEYS_HASH_BYTES];
-    uint64_t at_ms; /* Monotonic. 0: the slot is free. */
-};
-
 struct recovery {
     struct recovery_cfg cfg;
     struct recovery_takeover takeover; /* Zero: none. */
@@ -61,9 +52,6 @@ struct recovery {
     bool is_joined; /* `joined` has the wanted secret. */
     bool is_deprecated;
     uint8_t hold[REPLICA_HOLD_BYTES]; /* The id of this recovery's wait for a restore. */
-    struct recovery_owner owner;      /* KMSRegistry's; zero: not known. */
-    uint64_t owner_at_ms;             /* When it was read. */
-    struct accepted accepted[ACCEPTED_COUNT_MAX];
     struct auth_bucket bucket;
     struct generation_list lineage; /* From the text of the current submission. */
     struct generation_list scratch;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The recovery module's lifecycle, the wait for custodians until the node has a secret again, and
- * the cached owner of KMSRegistry. */
+/* The recovery module's lifecycle, and the wait for custodians until the node has a secret again. */
 #include "features/recovery/recovery.h"
 
 #include <inttypes.h>
@@ -9,15 +8,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/questions.h"
-#include "crypto/keccak.h"
 #include "crypto/random.h"
 #include "features/recovery/choose.h"
 #include "features/recovery/internal.h"
 #include "features/recovery/marks.h"
 #include "state/stranded.h"
-
-/* A change of KMSRegistry's owner takes effect within this time. */
-#define OWNER_AGE_MS 300000u
 
 /* ---- Lifecycle ---- */
 
@@ -331,87 +326,11 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
     }
 }
 
-/* ---- KMSRegistry's owner ---- */
-
-bool recovery_wants_owner(struct recovery *recovery) {
+bool recovery_expects_signature(struct recovery *recovery) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     (void)pthread_mutex_lock(&recovery->mutex);
-    bool is_wanted = recovery->is_waiting || recovery->owner_at_ms == 0 ||
-                     clock_mono_ms() - recovery->owner_at_ms > OWNER_AGE_MS;
+    const bool is_waiting = recovery->is_waiting;
     (void)pthread_mutex_unlock(&recovery->mutex);
-    return is_wanted || is_held(recovery, hold) ||
+    return is_waiting || is_held(recovery, hold) ||
            service_is_stranded(recovery->cfg.shared->readiness);
-}
-
-void recovery_set_owner(struct recovery *recovery, const struct recovery_owner *owner) {
-    (void)pthread_mutex_lock(&recovery->mutex);
-    recovery->owner = *owner;
-    recovery->owner_at_ms = clock_mono_ms();
-    (void)pthread_mutex_unlock(&recovery->mutex);
-}
-
-static struct recovery_owner owner_of(struct recovery *recovery) {
-    (void)pthread_mutex_lock(&recovery->mutex);
-    const struct recovery_owner owner = recovery->owner;
-    (void)pthread_mutex_unlock(&recovery->mutex);
-    return owner;
-}
-
-static RC verify(const struct recovery_owner *owner, struct span text, struct span signature,
-                 struct status *why) {
-    if (clock_mono_ms() >= owner->until_ms) {
-        return FAIL(why, UNAVAILABLE,
-                    "this node has not been able to read KMSRegistry's owner lately; try again in "
-                    "a minute");
-    }
-    return registry_service_verify(owner->registry, &owner->signer, text, signature, why);
-}
-
-RC recovery_check_owner(struct recovery *recovery, struct span text, struct span signature,
-                        struct status *why) {
-    const struct recovery_owner owner = owner_of(recovery);
-    return verify(&owner, text, signature, why);
-}
-
-/* Records the contract's verdict, if there is one. Returns true if the signature was remembered before. A
- * text has only one slot, so variants of its signature cannot displace other permissions. */
-static bool note_verdict(struct recovery *r, const struct accepted *seen, enum err verdict) {
-    (void)pthread_mutex_lock(&r->mutex);
-    struct accepted *slot = &r->accepted[0];
-    for (size_t i = 1; i < ACCEPTED_COUNT_MAX && !hash_equal(slot->text, seen->text); i++) {
-        if (hash_equal(r->accepted[i].text, seen->text) || r->accepted[i].at_ms < slot->at_ms) {
-            slot = &r->accepted[i];
-        }
-    }
-    const bool is_known = wallet_equal(&slot->owner, &seen->owner) &&
-                          hash_equal(slot->text, seen->text) &&
-                          hash_equal(slot->signature, seen->signature);
-    if (verdict == E_OK) {
-        *slot = *seen;
-    } else if (verdict == E_DENIED && is_known) {
-        *slot = (struct accepted){ 0 };
-    }
-    (void)pthread_mutex_unlock(&r->mutex);
-    return is_known;
-}
-
-RC recovery_check_taker(struct recovery *recovery, struct span text, struct span signature,
-                        struct status *why) {
-    const bool is_blind = service_has_standing(recovery->cfg.shared->readiness, STANDING_BLIND);
-    struct recovery_owner owner = owner_of(recovery);
-    if (is_blind && owner.until_ms != 0) {
-        owner.until_ms = UINT64_MAX;
-    }
-    const struct rc rc = verify(&owner, text, signature, why);
-    if (!owner.signer.may_be_contract) {
-        return rc;
-    }
-    struct accepted seen = { .owner = owner.signer.wallet, .at_ms = clock_mono_ms() };
-    keccak256(text, seen.text);
-    keccak256(signature, seen.signature);
-    if (note_verdict(recovery, &seen, rc.err) && is_blind && rc.err == E_UNAVAILABLE) {
-        *why = (struct status){ 0 };
-        return OK;
-    }
-    return rc;
 }

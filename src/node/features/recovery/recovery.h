@@ -73,19 +73,8 @@ void recovery_note_version(struct recovery *recovery, bool is_deprecated);
  * keys_rotation_lock. */
 uint32_t recovery_fetched(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]);
 
-/* Returns true if KMSRegistry's owner should be read from the chain: the last read is some minutes old, or
- * a signature is expected soon. */
-bool recovery_wants_owner(struct recovery *recovery);
-
-/* A read of the owner is trusted for this long. */
-#define RECOVERY_OWNER_TRUST_MS 900000u
-struct recovery_owner {
-    struct registry_signer signer;
-    struct registry_service *registry; /* Calls a contract. Borrowed while calls run. */
-    uint64_t until_ms;                 /* Monotonic: when the read is no longer trusted. */
-};
-/* Copies *owner. */
-void recovery_set_owner(struct recovery *recovery, const struct recovery_owner *owner);
+/* Returns true if KMSRegistry's owner is likely to sign soon, and should therefore be read often. */
+bool recovery_expects_signature(struct recovery *recovery);
 
 /* ---- For operators and custodians ---- */
 
@@ -147,9 +136,9 @@ bool recovery_find(const struct recovery *recovery, const char *recipient, uint3
 
 struct recovery_proof {
     uint32_t number;
-    struct span nonce; /* The decrypted challenge; see recovery_confirm for its variant. */
+    struct span nonce; /* The decrypted challenge; see recovery_check_share for its variant. */
     uint64_t now_ms;
-    struct span secret_hash; /* For recovery_confirm. Empty: the newest generation in use. */
+    struct span secret_hash; /* For recovery_check_share. Empty: the newest generation in use. */
 };
 #define RECOVERY_CHALLENGE_BYTES_MAX 512
 #define RECOVERY_SHARE_BYTES_MAX 512
@@ -171,9 +160,20 @@ struct recovery_share {
 };
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
                     struct status *why);
-/* Records that the custodian has their share. proof->nonce must be the SHA-256 of the challenge's
- * nonce followed by the share. */
-bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *proof,
+
+/* A share that a custodian has proved to have. */
+struct recovery_proven {
+    uint32_t number;
+    uint32_t generation;
+    uint8_t root[KEYS_HASH_BYTES];
+    uint8_t hash[KEYS_HASH_BYTES]; /* Of that generation. */
+    uint64_t now_ms;
+};
+/* Verifies that proof->nonce is the SHA-256 of the challenge's nonce followed by the share. */
+bool recovery_check_share(const struct recovery *recovery, const struct recovery_proof *proof,
+                          struct recovery_proven *out, struct status *why);
+/* Records that the custodian has their share. */
+bool recovery_confirm(struct recovery *recovery, const struct recovery_proven *proof,
                       struct status *why);
 
 /* A submitted share, of this build's list or of any previous list. */
@@ -196,14 +196,6 @@ struct recovery_given {
 bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,
                    struct recovery_given *out, struct status *why);
 
-/* Checks a signature by KMSRegistry's owner, as registry_service_verify. Also UNAVAILABLE, with *why, if the
- * owner has not been read lately. */
-RC recovery_check_owner(struct recovery *recovery, struct span text, struct span signature,
-                        struct status *why);
-/* Like recovery_check_owner, for the right to take backups. A node that cannot read the chain uses the last
- * known owner, and the signatures that this owner's contract last accepted. The caller checks the expiry. */
-RC recovery_check_taker(struct recovery *recovery, struct span text, struct span signature,
-                        struct status *why);
 /* Counts the applications and records that this node would serve after recovery_resume. */
 void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count);
 
@@ -221,6 +213,5 @@ void recovery_set_takeover(struct recovery *recovery, const struct recovery_take
 bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out);
 /* Serves data again after a backup was restored. */
 bool recovery_restored(struct recovery *recovery, struct status *why);
-/* Serves data again without a backup, if KMSRegistry's owner has signed for that. */
-bool recovery_resume(struct recovery *recovery, struct span hold, struct span signature,
-                     struct status *why);
+/* Serves data again without a backup. KMSRegistry's owner must have signed for that hold. */
+bool recovery_resume(struct recovery *recovery, struct span hold, struct status *why);

@@ -4,19 +4,12 @@
 #include "features/recovery/service.h"
 
 #include "features/backup/steps.h"
+#include "features/recovery/feature.h"
 #include "features/recovery/internal.h"
 #include "formats/share_text.h"
 #include "rpc/server.h"
 #include "state/own_records.h"
 #include "state/stranded.h"
-
-static struct recovery *recovery_of(Novakms__V1__RecoveryService_Service *service) {
-    return ((struct recovery_service *)service)->recovery;
-}
-
-static uint64_t now_ms_of(const struct rpc_call *call) {
-    return uv_now(rpc_call_loop(call));
-}
 
 static struct span span_of(ProtobufCBinaryData data) {
     return (struct span){ data.data, data.len };
@@ -82,18 +75,17 @@ static void list_generations(struct recovery_view *view, struct listing *out) {
     }
 }
 
-static void get_recovery(Novakms__V1__RecoveryService_Service *service,
-                         const Novakms__V1__GetRecoveryRequest *in,
-                         Novakms__V1__GetRecoveryResponse_Closure closure, void *closure_data) {
+void recovery_serve_status(const struct method_call *m, const Novakms__V1__GetRecoveryRequest *in,
+                           Novakms__V1__GetRecoveryResponse_Closure closure) {
     (void)in;
     static const uint8_t none[KEYS_HASH_BYTES];
-    struct rpc_call *call = rpc_call_from(closure_data);
+    struct rpc_call *call = m->rpc;
     struct recovery_view view;
     struct listing *listing = take(call, sizeof(*listing));
     if (listing == NULL) {
         return;
     }
-    recovery_view(recovery_of(service), now_ms_of(call), &view);
+    recovery_view(recovery_of(m->env), m->now_ms, &view);
     list_custodians(&view, listing);
     list_generations(&view, listing);
     Novakms__V1__GetRecoveryResponse out = NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT;
@@ -107,7 +99,7 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
         out.master_secret_hash = (ProtobufCBinaryData){ sizeof(view.hash), view.hash };
     }
     out.can_hand_over = view.can_hand_over;
-    const struct service_shared *shared = recovery_of(service)->cfg.shared;
+    const struct service_shared *shared = recovery_of(m->env)->cfg.shared;
     out.is_stranded = service_is_stranded(shared->readiness);
     out.is_waiting = view.is_waiting;
     if (view.is_waiting) {
@@ -116,34 +108,34 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     out.is_data_held = view.is_data_held;
     Novakms__V1__HeldData held = NOVAKMS__V1__HELD_DATA__INIT;
     if (view.is_data_held) {
-        recovery_count_data(recovery_of(service), &held.apps, &held.records);
+        recovery_count_data(recovery_of(m->env), &held.apps, &held.records);
         const struct service_own own = { shared, view.hash,
-                                         service_clock_unix_ms(shared->clock, now_ms_of(call)) };
+                                         service_clock_unix_ms(shared->clock, m->now_ms) };
         held.is_restore_unfinished = service_restore_has_begun(
             &own, (struct span){ view.hold, sizeof(view.hold) }, &held.merged_files);
         out.held_data = &held;
         out.hold_id = (ProtobufCBinaryData){ sizeof(view.hold), view.hold };
     }
     struct recovery_loss loss;
-    if (!view.is_data_held && recovery_takeover_loss(recovery_of(service), &loss)) {
+    if (!view.is_data_held && recovery_takeover_loss(recovery_of(m->env), &loss)) {
         out.hold_id = (ProtobufCBinaryData){ sizeof(loss.id), loss.id };
         out.takeover_loss = loss.text;
     }
     if (!wallet_is_zero(&view.kms_registry)) {
         out.kms_registry = (ProtobufCBinaryData){ WALLET_BYTES, view.kms_registry.bytes };
     }
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 /* ---- Issuing shares ---- */
 
-static void get_challenge(Novakms__V1__RecoveryService_Service *service,
-                          const Novakms__V1__GetChallengeRequest *in,
-                          Novakms__V1__GetChallengeResponse_Closure closure, void *closure_data) {
-    struct recovery *recovery = recovery_of(service);
-    struct rpc_call *call = rpc_call_from(closure_data);
+void recovery_serve_challenge(const struct method_call *m,
+                              const Novakms__V1__GetChallengeRequest *in,
+                              Novakms__V1__GetChallengeResponse_Closure closure) {
+    struct recovery *recovery = recovery_of(m->env);
+    struct rpc_call *call = m->rpc;
     struct status why;
-    struct recovery_proof proof = { .now_ms = now_ms_of(call) };
+    struct recovery_proof proof = { .now_ms = m->now_ms };
     uint8_t challenge[RECOVERY_CHALLENGE_BYTES_MAX];
     size_t len = 0;
     if (!recovery_find(recovery, in->recipient, &proof.number, &why) ||
@@ -154,16 +146,15 @@ static void get_challenge(Novakms__V1__RecoveryService_Service *service,
     }
     Novakms__V1__GetChallengeResponse out = NOVAKMS__V1__GET_CHALLENGE_RESPONSE__INIT;
     out.challenge = (ProtobufCBinaryData){ len, challenge };
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
-static void fetch_share(Novakms__V1__RecoveryService_Service *service,
-                        const Novakms__V1__FetchShareRequest *in,
-                        Novakms__V1__FetchShareResponse_Closure closure, void *closure_data) {
-    struct recovery *recovery = recovery_of(service);
-    struct rpc_call *call = rpc_call_from(closure_data);
+void recovery_serve_fetch(const struct method_call *m, const Novakms__V1__FetchShareRequest *in,
+                          Novakms__V1__FetchShareResponse_Closure closure) {
+    struct recovery *recovery = recovery_of(m->env);
+    struct rpc_call *call = m->rpc;
     struct status why;
-    struct recovery_proof proof = { .now_ms = now_ms_of(call) };
+    struct recovery_proof proof = { .now_ms = m->now_ms };
     struct recovery_share share = { .text = take(call, SHARE_TEXT_BYTES_MAX + 1),
                                     .is_pending = in->pending != 0,
                                     .accepts_stranded = in->accepts_stranded != 0 };
@@ -185,46 +176,34 @@ static void fetch_share(Novakms__V1__RecoveryService_Service *service,
     out.text = share.text;
     out.pending_generation = share.pending_generation;
     out.challenge = (ProtobufCBinaryData){ len, challenge };
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
-static void confirm_share(Novakms__V1__RecoveryService_Service *service,
-                          const Novakms__V1__ConfirmShareRequest *in,
-                          Novakms__V1__ConfirmShareResponse_Closure closure, void *closure_data) {
-    struct recovery *recovery = recovery_of(service);
-    struct rpc_call *call = rpc_call_from(closure_data);
+void recovery_serve_confirm(const struct method_call *m, const Novakms__V1__ConfirmShareRequest *in,
+                            Novakms__V1__ConfirmShareResponse_Closure closure) {
+    struct recovery *recovery = recovery_of(m->env);
+    struct rpc_call *call = m->rpc;
     struct status why;
-    struct recovery_proof proof = { .nonce = span_of(in->proof),
-                                    .now_ms = now_ms_of(call),
-                                    .secret_hash = span_of(in->secret_hash) };
-    if (!recovery_find(recovery, in->recipient, &proof.number, &why) ||
-        !recovery_admit(recovery, proof.now_ms, &why) ||
-        !recovery_confirm(recovery, &proof, &why)) {
+    (void)in;
+    if (!recovery_confirm(recovery, m->state, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
     Novakms__V1__ConfirmShareResponse out = NOVAKMS__V1__CONFIRM_SHARE_RESPONSE__INIT;
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
 /* ---- Collecting shares ---- */
 
-static void give_share(Novakms__V1__RecoveryService_Service *service,
-                       const Novakms__V1__GiveShareRequest *in,
-                       Novakms__V1__GiveShareResponse_Closure closure, void *closure_data) {
-    struct recovery *recovery = recovery_of(service);
-    struct rpc_call *call = rpc_call_from(closure_data);
+void recovery_serve_give(const struct method_call *m, const Novakms__V1__GiveShareRequest *in,
+                         Novakms__V1__GiveShareResponse_Closure closure) {
+    struct recovery *recovery = recovery_of(m->env);
+    struct rpc_call *call = m->rpc;
     struct status why;
-    const struct recovery_proof proof = { .number = in->number,
-                                          .nonce = span_of(in->nonce),
-                                          .now_ms = now_ms_of(call) };
     const struct recovery_submission submission = { in->number, span_of(in->share),
                                                     span_str(in->text), in->share_number };
     struct recovery_given given;
-    bool is_unlisted = in->number == 0 && in->share_number != 0;
-    bool is_admitted = is_unlisted ? recovery_admit(recovery, proof.now_ms, &why)
-                                   : recovery_check(recovery, &proof, &why);
-    if (!is_admitted || !recovery_give(recovery, &submission, &given, &why)) {
+    if (!recovery_give(recovery, &submission, &given, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
@@ -234,36 +213,21 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     out.is_recovered = given.is_recovered;
     out.generation = given.generation;
     struct recovery_view view;
-    recovery_view(recovery_of(service), now_ms_of(call), &view);
+    recovery_view(recovery_of(m->env), m->now_ms, &view);
     out.lacks_pin = view.generations.lacks_pin;
     out.missing_generation = given.missing_generation;
-    closure(&out, closure_data);
+    closure(&out, m->rpc);
 }
 
-static void resume(Novakms__V1__RecoveryService_Service *service,
-                   const Novakms__V1__ResumeRequest *in,
-                   Novakms__V1__ResumeResponse_Closure closure, void *closure_data) {
-    struct recovery *recovery = recovery_of(service);
-    struct rpc_call *call = rpc_call_from(closure_data);
+void recovery_serve_resume(const struct method_call *m, const Novakms__V1__ResumeRequest *in,
+                           Novakms__V1__ResumeResponse_Closure closure) {
+    struct recovery *recovery = recovery_of(m->env);
+    struct rpc_call *call = m->rpc;
     struct status why;
-    if (!recovery_admit(recovery, now_ms_of(call), &why) ||
-        !recovery_resume(recovery, span_of(in->hold_id), span_of(in->signature), &why)) {
+    if (!recovery_resume(recovery, span_of(in->hold_id), &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
     Novakms__V1__ResumeResponse out = NOVAKMS__V1__RESUME_RESPONSE__INIT;
-    closure(&out, closure_data);
-}
-
-void recovery_service_init(struct recovery_service *service, struct recovery *recovery) {
-    service->service = (Novakms__V1__RecoveryService_Service){
-        .base = NOVAKMS__V1__RECOVERY_SERVICE__BASE_INIT,
-        .get_recovery = get_recovery,
-        .get_challenge = get_challenge,
-        .fetch_share = fetch_share,
-        .confirm_share = confirm_share,
-        .give_share = give_share,
-        .resume = resume,
-    };
-    service->recovery = recovery;
+    closure(&out, m->rpc);
 }

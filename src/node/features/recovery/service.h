@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* RecoveryService: the RPC methods for custodians and operators. Callers are unauthenticated, so it
- * validates and limits everything itself. The state is in struct recovery, so all workers share one
- * instance. */
+/* The handlers of RecoveryService, for custodians and operators. They run on the call's worker. The state of
+ * ConfirmShare is its struct recovery_proven. */
 #pragma once
 
-#include <novakms/v1/recovery.pb-c.h>
+#include "dispatch/method.h"
 
-#include "features/recovery/recovery.h"
-
-struct recovery_service {
-    Novakms__V1__RecoveryService_Service service;
-    struct recovery *recovery; /* Borrowed. */
-};
-
-/* Embedded; nothing to close. Borrows recovery while calls run. */
-void recovery_service_init(struct recovery_service *service, struct recovery *recovery);
+void recovery_serve_status(const struct method_call *m, const Novakms__V1__GetRecoveryRequest *in,
+                           Novakms__V1__GetRecoveryResponse_Closure closure);
+void recovery_serve_challenge(const struct method_call *m,
+                              const Novakms__V1__GetChallengeRequest *in,
+                              Novakms__V1__GetChallengeResponse_Closure closure);
+void recovery_serve_fetch(const struct method_call *m, const Novakms__V1__FetchShareRequest *in,
+                          Novakms__V1__FetchShareResponse_Closure closure);
+void recovery_serve_confirm(const struct method_call *m, const Novakms__V1__ConfirmShareRequest *in,
+                            Novakms__V1__ConfirmShareResponse_Closure closure);
+void recovery_serve_give(const struct method_call *m, const Novakms__V1__GiveShareRequest *in,
+                         Novakms__V1__GiveShareResponse_Closure closure);
+void recovery_serve_resume(const struct method_call *m, const Novakms__V1__ResumeRequest *in,
+                           Novakms__V1__ResumeResponse_Closure closure);

@@ -31,6 +31,7 @@ static RC init_cb(struct feature_env *env, void **state) {
         .threshold = env->cfg->is_on_chain ? env->cfg->config->custodians.needed : 0,
         .reason_cb = reason_cb,
         .ctx = env,
+        .is_development = !env->cfg->is_on_chain,
         .store_cb = env->cfg->generation_cb,
         .store_ctx = env->cfg->ctx,
     };

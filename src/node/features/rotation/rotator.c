@@ -14,7 +14,7 @@
 #define NOT_READ "the generations of the master secret have not been read"
 
 bool rotator_has_contract(const struct rotator *self) {
-    return self->cfg.store_cb == NULL && !wallet_is_zero(&self->cfg.shared->kms_generations);
+    return !self->cfg.is_development && !wallet_is_zero(&self->cfg.shared->kms_generations);
 }
 
 struct rotation *rotator_locked_open(struct rotator *self) {

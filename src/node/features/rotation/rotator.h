@@ -25,7 +25,8 @@ struct rotator_cfg {
      * lock. */
     void (*reason_cb)(void *ctx, const char *reason);
     void *ctx;
-    /* Set only on a development node. Makes a generation durable before it is used. Errors set *why. */
+    bool is_development; /* There is no chain: the node appends generations itself. */
+    /* For a development node. Makes a generation durable before it is used. Errors set *why. */
     RC(*store_cb)
     (void *ctx, const struct generation_entry *entry,
      const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why);

@@ -7,10 +7,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
-#include "features/backup/service.h"
+#include "features/rotation/feature.h"
 #include "features/rotation/internal.h"
 #include "features/rotation/report.h"
-#include "formats/permission.h"
 #include "formats/rotation_claim.h"
 #include "rpc/server.h"
 
@@ -26,9 +25,9 @@ struct request {
     struct status why;
 };
 
-static struct request begin(Novakms__V1__RotationService_Service *service, void *closure_data) {
-    return (struct request){ .self = ((struct rotator_service *)service)->rotator,
-                             .call = rpc_call_from(closure_data) };
+static struct request begin(const struct method_call *m) {
+    return (
+        struct request){ .self = rotator_of(m->env), .call = m->rpc, .delegate = m->caller.wallet };
 }
 
 static RC refuse(struct request *q, const char *text) {
@@ -111,77 +110,15 @@ static void end(struct request *q, struct rc rc, Novakms__V1__GetRotationRespons
     if (rotator_has_contract(self)) {
         out.generations_contract = (ProtobufCBinaryData){ WALLET_BYTES, contract.bytes };
     }
-    out.is_development = self->cfg.store_cb != NULL;
+    out.is_development = self->cfg.is_development;
     closure(&out, q->call);
 }
 
-static void get_rotation(Novakms__V1__RotationService_Service *service,
-                         const Novakms__V1__GetRotationRequest *in,
-                         Novakms__V1__GetRotationResponse_Closure closure, void *closure_data) {
-    struct request q = begin(service, closure_data);
+void rotator_get(const struct method_call *m, const Novakms__V1__GetRotationRequest *in,
+                 Novakms__V1__GetRotationResponse_Closure closure) {
+    struct request q = begin(m);
     q.is_brief = in->is_brief != 0;
     end(&q, OK, closure);
-}
-
-/* ---- Signatures ---- */
-
-static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
-    return recovery_check_owner(ctx, text, signature, why);
-}
-
-/* The signatures of a request. */
-struct signatures {
-    const Novakms__V1__SignedUntil *pass;
-    const Novakms__V1__SignedUntil *permission;
-    const char *scope;
-};
-
-/* Completes the claim, and checks that the owner or a delegate has signed it. */
-static RC authorize(struct request *q, const struct signatures *given,
-                    struct rotation_claim *claim) {
-    const struct rotator_cfg *cfg = &q->self->cfg;
-    if (cfg->store_cb != NULL) {
-        return OK;
-    }
-    if (!rotator_has_contract(q->self)) {
-        (void)pthread_mutex_lock(&q->self->mutex);
-        (void)rotator_locked_may_rotate(q->self, &q->why);
-        (void)pthread_mutex_unlock(&q->self->mutex);
-        return ERR(INVALID);
-    }
-    struct pass pass = { .own = service_signed_of(given->pass),
-                         .permission = service_signed_of(given->permission) };
-    if (pass.own.until_unix_s == 0) {
-        return FAIL(&q->why, DENIED, "pass: is missing; KMSRegistry's owner must sign the request");
-    }
-    TRY(pass_read_scope(&pass, span_str(given->scope), &q->why));
-    const struct pass_judge judge = {
-        .chain_id = cfg->shared->chain_id,
-        .kms_registry = cfg->shared->kms_registry,
-        .now_unix_s = service_clock_unix_ms(cfg->shared->clock, clock_mono_ms()) / 1000,
-        .check_owner = check_owner_cb,
-        .ctx = cfg->recovery,
-    };
-    char text[ROTATION_CLAIM_BYTES];
-    claim->chain_id = judge.chain_id;
-    claim->kms_registry = judge.kms_registry;
-    claim->until_unix_s = pass.own.until_unix_s;
-    TRY(pass_check(&pass, span_str(rotation_claim_text(claim, text)), &judge, &q->delegate,
-                   &q->why));
-    return pass_check_scope(&pass, &q->delegate, PERMISSION_ROTATION, &q->why);
-}
-
-static RC entry_in(struct request *q, const Novakms__V1__GenerationEntry *in,
-                   struct rotation_claim_entry *out) {
-    if (in == NULL || in->generation < 1 || in->generation > GENERATION_MAX ||
-        in->hash.len != sizeof(out->hash)) {
-        return FAIL(&q->why, INVALID,
-                    "entry: needs a generation from 1 to %u, and a hash of 32 bytes",
-                    GENERATION_MAX);
-    }
-    out->number = in->generation;
-    memcpy(out->hash, in->hash.data, sizeof(out->hash));
-    return OK;
 }
 
 /* Locks the state for a change. */
@@ -236,27 +173,17 @@ static RC locked_order(struct request *q, const struct rotator_order *order) {
 }
 
 static RC prepare(struct request *q, const Novakms__V1__PrepareRotationRequest *in) {
-    struct rotation_claim claim = { .right = ROTATION_PREPARE, .entry_count = 1 };
-    if (in->generation < 1) {
-        return FAIL(&q->why, INVALID, "generation: must be entry_count plus 1");
-    }
-    claim.entries[0].number = in->generation;
-    TRY(authorize(q, &(struct signatures){ in->pass, in->permission, in->scope }, &claim));
-    if (!service_readiness_admits(q->self->cfg.shared->readiness)) {
-        return FAIL(&q->why, UNAVAILABLE, "this node is not in service; try another node");
-    }
     const struct rotator_order order = { .number = in->generation, .delegate = q->delegate };
     (void)pthread_mutex_lock(&q->self->mutex);
     const struct rc rc =
-        q->self->cfg.store_cb != NULL ? locked_prepare_alone(q, &order) : locked_order(q, &order);
+        q->self->cfg.is_development ? locked_prepare_alone(q, &order) : locked_order(q, &order);
     (void)pthread_mutex_unlock(&q->self->mutex);
     return rc;
 }
 
-static void prepare_rotation(Novakms__V1__RotationService_Service *service,
-                             const Novakms__V1__PrepareRotationRequest *in,
-                             Novakms__V1__GetRotationResponse_Closure closure, void *closure_data) {
-    struct request q = begin(service, closure_data);
+void rotator_prepare(const struct method_call *m, const Novakms__V1__PrepareRotationRequest *in,
+                     Novakms__V1__GetRotationResponse_Closure closure) {
+    struct request q = begin(m);
     end(&q, prepare(&q, in), closure);
 }
 
@@ -281,21 +208,18 @@ static RC locked_abandon(struct request *q, const struct rotation_claim_entry *e
     return rc;
 }
 
-static RC abandon(struct request *q, const Novakms__V1__AbandonRotationRequest *in) {
-    struct rotation_claim claim = { .right = ROTATION_ABANDON, .entry_count = 1 };
-    TRY(entry_in(q, in->entry, &claim.entries[0]));
-    TRY(authorize(q, &(struct signatures){ in->pass, in->permission, in->scope }, &claim));
+static RC abandon(struct request *q, const struct rotation_claim *claim) {
     (void)pthread_mutex_lock(&q->self->mutex);
-    const struct rc rc = locked_abandon(q, &claim.entries[0]);
+    const struct rc rc = locked_abandon(q, &claim->entries[0]);
     (void)pthread_mutex_unlock(&q->self->mutex);
     return rc;
 }
 
-static void abandon_rotation(Novakms__V1__RotationService_Service *service,
-                             const Novakms__V1__AbandonRotationRequest *in,
-                             Novakms__V1__GetRotationResponse_Closure closure, void *closure_data) {
-    struct request q = begin(service, closure_data);
-    end(&q, abandon(&q, in), closure);
+void rotator_abandon(const struct method_call *m, const Novakms__V1__AbandonRotationRequest *in,
+                     Novakms__V1__GetRotationResponse_Closure closure) {
+    struct request q = begin(m);
+    (void)in;
+    end(&q, abandon(&q, m->state), closure);
 }
 
 /* ---- SkipGenerations ---- */
@@ -335,30 +259,18 @@ static RC locked_skip(struct request *q, const struct rotation_claim *claim) {
     return rc;
 }
 
-static RC skip(struct request *q, const Novakms__V1__SkipGenerationsRequest *in) {
-    struct rotation_claim claim = { .right = ROTATION_SKIP, .entry_count = in->n_entries };
-    if (in->n_entries < 1 || in->n_entries > ROTATION_CLAIM_ENTRY_COUNT_MAX) {
-        return FAIL(&q->why, INVALID, "entries: must have 1 to %u entries",
-                    ROTATION_CLAIM_ENTRY_COUNT_MAX);
-    }
-    for (size_t i = 0; i < in->n_entries; i++) {
-        TRY(entry_in(q, in->entries[i], &claim.entries[i]));
-        if (i > 0 && claim.entries[i].number <= claim.entries[i - 1].number) {
-            return FAIL(&q->why, INVALID, "entries: must be in ascending order");
-        }
-    }
-    TRY(authorize(q, &(struct signatures){ .pass = in->pass, .scope = "" }, &claim));
+static RC skip(struct request *q, const struct rotation_claim *claim) {
     (void)pthread_mutex_lock(&q->self->mutex);
-    const struct rc rc = locked_skip(q, &claim);
+    const struct rc rc = locked_skip(q, claim);
     (void)pthread_mutex_unlock(&q->self->mutex);
     return rc;
 }
 
-static void skip_generations(Novakms__V1__RotationService_Service *service,
-                             const Novakms__V1__SkipGenerationsRequest *in,
-                             Novakms__V1__GetRotationResponse_Closure closure, void *closure_data) {
-    struct request q = begin(service, closure_data);
-    end(&q, skip(&q, in), closure);
+void rotator_skip(const struct method_call *m, const Novakms__V1__SkipGenerationsRequest *in,
+                  Novakms__V1__GetRotationResponse_Closure closure) {
+    struct request q = begin(m);
+    (void)in;
+    end(&q, skip(&q, m->state), closure);
 }
 
 /* ---- AppendGeneration ---- */
@@ -400,9 +312,6 @@ static RC locked_append(struct request *q, const uint8_t *hash, struct generatio
 }
 
 static RC append(struct request *q, const Novakms__V1__AppendGenerationRequest *in) {
-    if (q->self->cfg.store_cb == NULL) {
-        return refuse(q, "only a development node appends; KMSRegistry's owner calls the contract");
-    }
     if (in->hash.len != GENERATION_HASH_BYTES) {
         return FAIL(&q->why, INVALID, "hash: must have 32 bytes");
     }
@@ -414,22 +323,8 @@ static RC append(struct request *q, const Novakms__V1__AppendGenerationRequest *
     return rc;
 }
 
-static void append_generation(Novakms__V1__RotationService_Service *service,
-                              const Novakms__V1__AppendGenerationRequest *in,
-                              Novakms__V1__GetRotationResponse_Closure closure,
-                              void *closure_data) {
-    struct request q = begin(service, closure_data);
+void rotator_append(const struct method_call *m, const Novakms__V1__AppendGenerationRequest *in,
+                    Novakms__V1__GetRotationResponse_Closure closure) {
+    struct request q = begin(m);
     end(&q, append(&q, in), closure);
-}
-
-void rotator_service_init(struct rotator_service *service, struct rotator *rotator) {
-    service->service = (Novakms__V1__RotationService_Service){
-        .base = NOVAKMS__V1__ROTATION_SERVICE__BASE_INIT,
-        .get_rotation = get_rotation,
-        .prepare_rotation = prepare_rotation,
-        .abandon_rotation = abandon_rotation,
-        .skip_generations = skip_generations,
-        .append_generation = append_generation,
-    };
-    service->rotator = rotator;
 }

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* RotationService. Callers are unauthenticated, so each change carries a signature by KMSRegistry's owner or
- * a delegate (formats/rotation_claim.h). The state is in the rotator, so all workers share one instance. */
+/* The handlers of RotationService. They run on the call's worker. The state of a signed call is its struct
+ * rotation_claim. */
 #pragma once
 
-#include <novakms/v1/rotation.pb-c.h>
+#include "dispatch/method.h"
 
-#include "features/rotation/rotator.h"
-
-struct rotator_service {
-    Novakms__V1__RotationService_Service service;
-    struct rotator *rotator; /* Borrowed. */
-};
-
-/* Embedded; nothing to close. Borrows rotator while calls run. */
-void rotator_service_init(struct rotator_service *service, struct rotator *rotator);
+void rotator_get(const struct method_call *m, const Novakms__V1__GetRotationRequest *in,
+                 Novakms__V1__GetRotationResponse_Closure closure);
+void rotator_prepare(const struct method_call *m, const Novakms__V1__PrepareRotationRequest *in,
+                     Novakms__V1__GetRotationResponse_Closure closure);
+void rotator_abandon(const struct method_call *m, const Novakms__V1__AbandonRotationRequest *in,
+                     Novakms__V1__GetRotationResponse_Closure closure);
+void rotator_skip(const struct method_call *m, const Novakms__V1__SkipGenerationsRequest *in,
+                  Novakms__V1__GetRotationResponse_Closure closure);
+void rotator_append(const struct method_call *m, const Novakms__V1__AppendGenerationRequest *in,
+                    Novakms__V1__GetRotationResponse_Closure closure);

@@ -20,7 +20,7 @@ static void count_voters(const struct rotator *self, struct rotator_pending *out
     service_status_read(self->cfg.status, clock_mono_ms(), &now);
     size_t count = 1;
     out->voters[0] = now.wallet; /* A development node is alone. */
-    if (self->cfg.store_cb == NULL) {
+    if (!self->cfg.is_development) {
         (void)service_kv_lock(shared->kv);
         count = replica_voter_wallets(shared->replica, out->voters);
         service_kv_unlock(shared->kv, false);
@@ -62,7 +62,7 @@ bool rotator_locked_may_rotate(struct rotator *self, struct status *why) {
         keys_rotation_unlock(self->cfg.shared->keys, r);
     }
     *why = self->obstacle;
-    if (self->cfg.store_cb == NULL && !rotator_has_contract(self)) {
+    if (!self->cfg.is_development && !rotator_has_contract(self)) {
         status_set(
             why, STATUS_FAILED_PRECONDITION,
             "this build names no KMSGenerations contract; deploy it, and upgrade the nodes to "

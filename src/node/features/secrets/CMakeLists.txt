@@ -1,3 +1,3 @@
 nova_module(feature_secrets
-  SOURCES feature.c secrets.c
+  SOURCES methods.c feature.c owner.c secrets.c
   MODULES dispatch)

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The secrets that an application's owner stores for it. KeyService reads them (dispatch/call.h); this header has
- * the writes, which only OwnerService makes. Private to this module. */
+/* The secrets that an application's owner stores for it. KeyService reads them, and only OwnerService
+ * writes them. The functions run on the call's worker. */
 #pragma once
 
-#include <novakms/v1/keys.pb-c.h>
+#include <novakms/v1/owner.pb-c.h>
 
 #include "dispatch/values.h"
+
+SERVICE_HANDLER(get_secret, GetSecretRequest, GetSecretResponse);
+SERVICE_HANDLER(list_secrets, ListSecretsRequest, ListSecretsResponse);
+SERVICE_HANDLER(owner_set_secret, OwnerSetSecretRequest, OwnerSetSecretResponse);
+SERVICE_HANDLER(owner_delete_secret, OwnerDeleteSecretRequest, OwnerDeleteSecretResponse);
 
 /* An authorized change of one secret of call->caller->app_id. The spans are borrowed until the call ends. */
 struct service_secret_change {

@@ -2,6 +2,7 @@
 /* PeerService on a worker, over a real store and replica: pages, long polls, digests, and requests
  * for the master secret. net's side of a call is played by this file. */
 #include "cluster/answer.h"
+#include "dispatch/method.h"
 #include "service_fixture.h"
 
 struct rpc_call {
@@ -180,6 +181,19 @@ static void merge_apps(struct worker *w, uint64_t first_app_id, uint64_t count) 
 
 /* ---- The member's side ---- */
 
+static void dispatch(const struct worker *w, const struct method_row *row, const void *in,
+                     ProtobufCClosure closure, struct rpc_call *call) {
+    static struct feature_env env;
+    env.shared = w->f.shared;
+    env.workers[0].peer = w->peer;
+    struct method_call m = { .env = &env, .row = row, .rpc = call };
+    if (method_guard(&m, in)) {
+        row->serve(&m, in, closure);
+    } else {
+        rpc_call_fail(call, &m.why, NULL);
+    }
+}
+
 struct asker {
     uint8_t incarnation[STORE_WRITER_BYTES];
     uint8_t responder[STORE_WRITER_BYTES];
@@ -228,7 +242,7 @@ static void open_call(struct worker *w, struct rpc_call *call) {
 
 static void pull(struct worker *w, struct asker *a, struct rpc_call *call) {
     open_call(w, call);
-    novakms__v1__peer_service__pull(peer_service_service(w->peer), &a->request, pulled_cb, call);
+    dispatch(w, &method_PeerService_Pull, &a->request, (ProtobufCClosure)pulled_cb, call);
 }
 
 static void test_snapshot_in_pages(void **state) {
@@ -522,7 +536,7 @@ static void ask_digest(struct worker *w, struct asker *a, uint64_t after, struct
     request.state = &a->state;
     request.after_app_id = after;
     open_call(w, call);
-    novakms__v1__peer_service__get_digest(peer_service_service(w->peer), &request, digest_cb, call);
+    dispatch(w, &method_PeerService_GetDigest, &request, (ProtobufCClosure)digest_cb, call);
     arena_close(&call->arena);
 }
 
@@ -577,8 +591,7 @@ static void ask_secret(struct worker *w, struct asker *a, size_t nonce_len, stru
     request.wanted_hash = fixture_bytes(w->f.master.hash, KEYS_HASH_BYTES);
     request.nonce = fixture_bytes(nonce, nonce_len);
     open_call(w, call);
-    novakms__v1__peer_service__fetch_master_secret(peer_service_service(w->peer), &request,
-                                                   secret_cb, call);
+    dispatch(w, &method_PeerService_FetchMasterSecret, &request, (ProtobufCClosure)secret_cb, call);
 }
 
 static void test_secret_is_asked_for(void **state) {

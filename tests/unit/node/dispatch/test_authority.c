@@ -3,6 +3,7 @@
  * are played by this file. */
 #include "cluster/answer.h"
 #include "dispatch/authority.h"
+#include "dispatch/method.h"
 #include "test.h"
 #include "wire/frame.h"
 
@@ -18,8 +19,13 @@ struct rpc_session {
 };
 struct rpc_call {
     struct rpc_session *session;
-    const ProtobufCServiceDescriptor *service;
+    const struct method_row *row;
 };
+
+static const struct method_row of_apps = { .caller = METHOD_BY_APPLICATION,
+                                           .states = METHOD_WHILE_SERVING };
+static const struct method_row of_members = { .caller = METHOD_BY_MEMBER,
+                                              .states = METHOD_WHILE_ALWAYS };
 
 /* Questions that the registry was asked, not answered yet. */
 static struct question {
@@ -67,8 +73,8 @@ void *rpc_session_context(const struct rpc_session *session) {
 void *rpc_call_context(const struct rpc_call *call) {
     return call->session->context;
 }
-const ProtobufCServiceDescriptor *rpc_call_service(const struct rpc_call *call) {
-    return call->service;
+const void *rpc_call_rule(const struct rpc_call *call) {
+    return call->row;
 }
 
 /* As for the HTTP API. test_tee_key.py has connections with TLS. */
@@ -181,8 +187,7 @@ static enum status_code call_of(struct bench *b, struct rpc_call call, bool is_r
 
 static enum status_code call(struct bench *b, struct rpc_session *session, bool is_recheck,
                              struct status *why) {
-    return call_of(b, (struct rpc_call){ session, &novakms__v1__kms_service__descriptor },
-                   is_recheck, why);
+    return call_of(b, (struct rpc_call){ session, &of_apps }, is_recheck, why);
 }
 
 /* Members call each other while the node serves no client; nobody else calls PeerService. */
@@ -199,8 +204,8 @@ static void test_members_call_before_it_serves(void **state) {
     answer(&b, 7, AUTH_INSTANCE_ACTIVE);
     assert_int_equal(member.answer_bytes_max, PEER_FRAME_BYTES_MAX - FRAME_OVERHEAD_MAX);
     assert_int_equal(app.answer_bytes_max, 0);
-    const struct rpc_call by_member = { &member, &novakms__v1__peer_service__descriptor };
-    const struct rpc_call by_app = { &app, &novakms__v1__peer_service__descriptor };
+    const struct rpc_call by_member = { &member, &of_members };
+    const struct rpc_call by_app = { &app, &of_members };
     assert_int_equal(call_of(&b, by_member, false, &why), STATUS_OK);
     assert_int_equal(call_of(&b, by_app, false, &why), STATUS_PERMISSION_DENIED);
     (void)service_readiness_set(&b.readiness, READINESS_CHECK_REPLICA, "no data");

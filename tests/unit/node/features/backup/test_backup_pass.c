@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may take backups, and who may bring one back: by what was signed, and until when. */
 #include "crypto/eth.h"
-#include "features/backup/pass.h"
+#include "formats/backup_claim.h"
+#include "formats/permission.h"
 #include "test.h"
 
 #define NOW UINT64_C(1760000000)
@@ -74,6 +75,18 @@ static struct eth_signature sign(enum who who, const struct backup_claim *claim)
     return out;
 }
 
+static RC check_claim(struct backup_claim claim, const struct pass *pass,
+                      const struct pass_judge *now, struct status *why) {
+    char text[BACKUP_CLAIM_BYTES];
+    struct wallet delegate;
+    claim.chain_id = now->chain_id;
+    claim.kms_registry = now->kms_registry;
+    claim.until_unix_s = pass->own.until_unix_s;
+    return pass_check(pass, span_str(backup_claim_text(&claim, text)), now, &delegate, why);
+}
+
+static const struct backup_claim taking = { .right = BACKUP_TAKE };
+
 static void test_taking(void **state) {
     const struct row *row = *state;
     const struct backup_claim claim = { .right = BACKUP_TAKE,
@@ -97,7 +110,7 @@ static void test_taking(void **state) {
     const struct pass_judge now = judge();
     struct status why = { 0 };
     check_count = 0;
-    struct rc rc = backup_pass_take(&pass, &now, &(struct wallet){ 0 }, &why);
+    struct rc rc = check_claim(taking, &pass, &now, &why);
     assert_true(row->why != NULL || check_count == 1);
     assert_int_equal(rc.err, row->why == NULL ? E_OK : E_DENIED);
     assert_true(row->why == NULL || strstr(why.text, row->why) != NULL);
@@ -117,7 +130,7 @@ static enum err check_restore(const struct eth_signature *signature, struct back
     const struct pass_signed given = { NOW + DAY, { signature->bytes, ETH_SIGNATURE_BYTES } };
     const struct pass_judge now = judge();
     struct status why;
-    return backup_pass_restore(&given, &now, &claim, &why).err;
+    return check_claim(claim, &(struct pass){ .own = given }, &now, &why).err;
 }
 
 static void test_restoring(void **state) {
@@ -161,11 +174,8 @@ static void test_restoring(void **state) {
     const struct pass pass = { .own = { NOW + DAY, { by_owner.bytes, ETH_SIGNATURE_BYTES } } };
     const struct pass_judge now = judge();
     struct status why;
-    assert_err(backup_pass_take(&pass, &now, &(struct wallet){ 0 }, &why),
-               DENIED); /* Each text has one purpose. */
-    assert_err(backup_pass_take(&(struct pass){ .own.until_unix_s = NOW }, &now,
-                                &(struct wallet){ 0 }, &why),
-               DENIED);
+    assert_err(check_claim(taking, &pass, &now, &why), DENIED); /* Each text has one purpose. */
+    assert_err(check_claim(taking, &(struct pass){ .own.until_unix_s = NOW }, &now, &why), DENIED);
 }
 
 /* docs/reference/permissions.md has them, for other programs. */

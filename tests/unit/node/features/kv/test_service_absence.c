@@ -8,7 +8,7 @@ static void start_sure_get(struct worker *w, struct rpc_call *call, uint64_t tim
     novakms__v1__get_request__init(&call->get);
     call->get.key = fixture_text("k");
     call->get.proven_absence = true;
-    novakms__v1__kms_service__get(service_kms_service(w->kms), &call->get, got_cb, call);
+    START(w->kms, KmsService_Get, get, &call->get, got_cb, call);
 }
 
 /* Another call's write, while some wait. */
@@ -165,7 +165,7 @@ static void test_delete_is_proven_first(void **state) {
     in.proven_absence = true;
     for (uint8_t existed = 0; existed < 2; existed++) {
         call = (struct rpc_call){ .f = &w.f, .loop = &w.loop, .timeout_ms = 60000 };
-        novakms__v1__kms_service__delete(service_kms_service(w.kms), &in, deleted_cb, &call);
+        START(w.kms, KmsService_Delete, delete, &in, deleted_cb, &call);
         assert_false(is_over(&call));
         if (existed) {
             put_meanwhile(&w, "k", "missed");

@@ -4,6 +4,7 @@
  * the same cluster after a recovery. */
 #include "crypto/age.h"
 #include "features/named_keys/key_record.h"
+#include "features/named_keys/named_keys.h"
 #include "service_fixture.h"
 #include "state/history.h"
 #include "vectors.h"

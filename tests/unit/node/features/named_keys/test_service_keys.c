@@ -305,8 +305,7 @@ static void create_and_read(struct worker *w, struct rpc_call *call) {
     get.version = 2;
     put_record(&w->f, stored);
     *call = (struct rpc_call){ .f = &w->f, .loop = &w->loop, .timeout_ms = 60000 };
-    novakms__v1__key_service__get_public_key(service_kms_key_service(w->kms), &get, public_key_cb,
-                                             call);
+    START(w->kms, KeyService_GetPublicKey, get_public_key, &get, public_key_cb, call);
     (void)uv_run(&w->loop, UV_RUN_NOWAIT); /* The call may have been queued. */
     assert_int_equal(call->answered_count, 1);
 }

@@ -7,9 +7,12 @@
 
 #include "base/clock.h"
 #include "crypto/eth.h"
+#include "dispatch/checks.h"
+#include "dispatch/method.h"
 #include "features/recovery/choose.h"
+#include "features/recovery/feature.h"
 #include "features/recovery/recovery.h"
-#include "features/recovery/resume.h"
+#include "formats/resume_claim.h"
 #include "formats/share_text.h"
 #include "keys/generations.h"
 #include "recovery_fixture.h"
@@ -120,6 +123,20 @@ static void test_unauthenticated_calls_are_rate_limited(void **state) {
     desk_close(&d);
 }
 
+static bool passes(struct desk *d, const struct method_row *row, const void *in,
+                   struct status *why) {
+    static struct feature_env env = { .feature_count = 1 };
+    env.features[0] = (struct feature_slot){ &feature_recovery, d->recovery };
+    env.status = d->status;
+    env.shared = d->f.shared;
+    env.shared.chain_id = service_status_cfg(d->status)->chain_id;
+    env.shared.kms_registry = service_status_cfg(d->status)->kms_registry;
+    struct method_call m = { .env = &env, .row = row, .arena = &d->f.arena, .now_ms = 1000 };
+    const bool is_allowed = method_guard(&m, in);
+    *why = m.why;
+    return is_allowed;
+}
+
 static void test_resume_in_service(void **state) {
     (void)state;
     struct desk d;
@@ -135,22 +152,25 @@ static void test_resume_in_service(void **state) {
     assert_ok(eth_wallet_of_key(&key, &owner));
     assert_ok(eth_sign_message(&key, span_str(resume_text(&resume, text)), &signature));
     secret_close(&key);
-    struct recovery_owner read = { .signer.wallet = owner, .until_ms = 1 };
-    recovery_set_owner(d.recovery, &read);
+    struct service_owner_read read = { .signer.wallet = owner, .until_ms = 1 };
+    service_owner_set(d.f.shared.owner, &read);
     replica_set_hold(d.f.replica, d.f.master.hash, resume.hold);
     const struct span hold = { resume.hold, sizeof(resume.hold) };
-    const struct span by_owner = { signature.bytes, sizeof(signature.bytes) };
+    const Novakms__V1__ResumeRequest in = {
+        .hold_id = service_bytes(hold), .signature = { sizeof(signature.bytes), signature.bytes }
+    };
     /* He may be the owner no more, on a chain that cannot be read. */
     (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, "no");
-    assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
+    assert_false(passes(&d, &method_RecoveryService_Resume, &in, &why));
     assert_string_equal(why.text, "this node is not in service; try another node");
     (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, NULL);
-    assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
+    assert_false(passes(&d, &method_RecoveryService_Resume, &in, &why));
     assert_int_equal(why.code, STATUS_UNAVAILABLE);
     assert_non_null(strstr(why.text, "has not been able to read KMSRegistry's owner lately"));
     read.until_ms = UINT64_MAX;
-    recovery_set_owner(d.recovery, &read);
-    assert_true(recovery_resume(d.recovery, hold, by_owner, &why));
+    service_owner_set(d.f.shared.owner, &read);
+    assert_true(passes(&d, &method_RecoveryService_Resume, &in, &why));
+    assert_true(recovery_resume(d.recovery, hold, &why));
     desk_close(&d);
 }
 
@@ -176,7 +196,7 @@ static RC contract_cb(struct registry *registry, const struct registry_signed *w
 }
 
 /* Each call has a new registry service, as if its cached results had expired. */
-static RC check_taker(const struct desk *d, struct recovery_owner owner, const char *text,
+static RC check_taker(const struct desk *d, struct service_owner_read owner, const char *text,
                       const char *signature, enum err verdict) {
     static const struct registry_ops ops = { .read = read_cb,
                                              .close = close_cb,
@@ -192,12 +212,12 @@ static RC check_taker(const struct desk *d, struct recovery_owner owner, const c
     const uint64_t deadline_at_ms = clock_mono_ms() + 60000;
     contract_verdict = verdict;
     assert_ok(registry_service_init(&owner.registry, &source, &cfg));
-    recovery_set_owner(d->recovery, &owner);
+    service_owner_set(d->f.shared.owner, &owner);
     struct rc rc;
     do {
         assert_true(clock_mono_ms() < deadline_at_ms);
         (void)sched_yield();
-        rc = recovery_check_taker(d->recovery, span_str(text), span_str(signature), &why);
+        rc = service_owner_check_taker(&d->f.shared, span_str(text), span_str(signature), &why);
     } while (rc.err == E_UNAVAILABLE && strstr(why.text, "being checked") != NULL);
     registry_service_close(&owner.registry);
     return rc;
@@ -206,8 +226,8 @@ static RC check_taker(const struct desk *d, struct recovery_owner owner, const c
 static void test_backups_without_the_chain(void **state) {
     (void)state;
     struct desk d;
-    struct recovery_owner owner = { .signer = { .wallet = { { 1 } }, .may_be_contract = true },
-                                    .until_ms = UINT64_MAX };
+    struct service_owner_read owner = { .signer = { .wallet = { { 1 } }, .may_be_contract = true },
+                                        .until_ms = UINT64_MAX };
     desk_open(&d);
     assert_ok(check_taker(&d, owner, "kept", "s", E_OK));
     assert_err(check_taker(&d, owner, "kept", "forged", E_DENIED), DENIED);
@@ -245,7 +265,9 @@ static void test_no_export_after_a_member_has_rotated(void **state) {
         struct rotation *rotation = keys_rotation_lock(d.f.shared.keys, member.root);
         rotation_hear(rotation, &member);
         keys_rotation_unlock(d.f.shared.keys, rotation);
-        assert_true(recovery_fetch(d.recovery, 1, &share, &why) == (is_used == 0));
+        const bool is_issued = passes(&d, &method_RecoveryService_FetchShare, NULL, &why) &&
+                               recovery_fetch(d.recovery, 1, &share, &why);
+        assert_true(is_issued == (is_used == 0));
     }
     desk_close(&d);
 }
@@ -273,7 +295,7 @@ static void test_marks(void **state) {
     service_kv_stats(d.f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 1);
     (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_CLOCK, "no");
-    assert_false(confirm(&d, 1, homes[1].share, SPAN_EMPTY, &why));
+    assert_false(passes(&d, &method_RecoveryService_ConfirmShare, NULL, &why));
     assert_int_equal(why.code, STATUS_FAILED_PRECONDITION);
     desk_close(&d);
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text that KMSRegistry's owner signs to resume a recovered cluster without a backup. Any
- * thread. */
+/* The text that KMSRegistry's owner signs to resume a recovered cluster without a backup. novakmsctl
+ * builds it to sign it, and the node to verify the signature. Pure, any thread. */
 #pragma once
 
 #include "base/wallet.h"
-#include "replica/replica.h"
+#include "formats/backup_claim.h"
 
 /* Identifies the recovery. */
 struct resume {
     uint64_t chain_id;
     struct wallet kms_registry;
-    uint8_t hold[REPLICA_HOLD_BYTES];
+    uint8_t hold[BACKUP_HOLD_BYTES];
 };
 
 #define RESUME_TEXT_BYTES 128

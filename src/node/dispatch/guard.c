@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Enforces a method's row, and audits the callers that it refuses (method.h). */
+#include "dispatch/signed.h"
+#include "state/audit.h"
+#include "state/stranded.h"
+
+static const struct status not_serving = { .code = STATUS_UNAVAILABLE,
+                                           .text = "this node is not in service; try another node",
+                                           .reason = REASON_NOT_READY };
+
+const struct status method_stranded = {
+    .code = STATUS_UNAVAILABLE,
+    .text = "this node is not in service; try another node. If none serves, save this node's data "
+            "with backup --unproven",
+    .reason = REASON_NOT_READY
+};
+
+static RC check_stranded(struct method_call *m) {
+    uint8_t root[KEYS_HASH_BYTES];
+    service_status_master_hash(m->env->status, root);
+    TRY(service_stranded_check(&m->env->shared, root, &m->why));
+    if (m->row->states == METHOD_WHILE_SERVING_OR_STRANDED) {
+        return OK;
+    }
+    m->why = method_stranded;
+    return ERR(UNAVAILABLE);
+}
+
+static RC check_state(struct method_call *m) {
+    const struct service_shared *shared = &m->env->shared;
+    bool is_allowed = false;
+    m->is_stranded = service_is_stranded(shared->readiness);
+    switch (m->row->states) {
+    case METHOD_WHILE_SERVING:
+        is_allowed = service_readiness_admits(shared->readiness);
+        break;
+    case METHOD_WHILE_SERVING_NOT_STRANDED:
+    case METHOD_WHILE_SERVING_OR_STRANDED:
+        if (m->is_stranded) {
+            return check_stranded(m);
+        }
+        is_allowed = service_readiness_admits(shared->readiness);
+        break;
+    case METHOD_WHILE_DEVELOPMENT:
+        is_allowed = !shared->is_on_chain;
+        break;
+    case METHOD_WHILE_ALWAYS:
+        is_allowed = true;
+        break;
+    }
+    if (is_allowed) {
+        return OK;
+    }
+    m->why = m->row->wrong_state != NULL ? *m->row->wrong_state : not_serving;
+    return ERR(UNAVAILABLE);
+}
+
+static RC check_row(struct method_call *m, const void *in) {
+    const struct method_row *row = m->row;
+    TRY(row->admit == NULL ? OK : row->admit(m));
+    TRY(check_state(m));
+    TRY(row->check == NULL ? OK : row->check(m, in));
+    return method_is_signed(row) ? method_verify(m) : OK;
+}
+
+/* The event holds nothing that the caller chose, and equal events are only counted. So a flood of refusals adds
+ * a few events a minute. */
+static void audit_refusal(struct method_call *m) {
+    const enum method_caller caller = m->row->caller;
+    const char *text = "the request is not permitted";
+    enum status_reason reason = REASON_UNSPECIFIED;
+    if (method_is_signed(m->row)) {
+        text = m->row->signing->refusal != NULL ? m->row->signing->refusal
+                                                : "no valid signature of an owner";
+        reason = REASON_SIGNATURE_REFUSED;
+    } else if (caller == METHOD_BY_CUSTODIAN || caller == METHOD_BY_CUSTODIAN_IF_CLAIMED) {
+        text = "no valid proof of a custodian";
+        reason = REASON_PROOF_REFUSED;
+    } else if (caller == METHOD_BY_MEMBER) {
+        text = "not an admitted member";
+    }
+    if (m->why.reason == REASON_UNSPECIFIED) {
+        m->why.reason = reason;
+    }
+    audit_note(m->env->shared.audit, AUDIT_CALLER_REFUSED, NULL, "reason=\"%s\"", text);
+}
+
+bool method_guard(struct method_call *m, const void *in) {
+    const struct rc rc = check_row(m, in);
+    if (rc.err == E_OK) {
+        return true;
+    }
+    status_complete(&m->why, rc);
+    if (rc.err == E_NOMEM) {
+        status_set(&m->why, STATUS_UNAVAILABLE,
+                   "the node is out of memory for this call; try again");
+    } else if (m->why.code == STATUS_PERMISSION_DENIED) {
+        audit_refusal(m);
+    }
+    return false;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes each call from the RPC server through its row's guard to its handler (table.h). */
+#include "dispatch/table.h"
+
+#include "dispatch/signed.h"
+
+/* Not inlined, because its locals would be zeroed for every call of an application. */
+__attribute__((noinline)) static void run_guarded(const struct dispatch_table *table,
+                                                  struct service_request request) {
+    const struct method_row *row = request.row;
+    struct method_call m = { .env = table->env,
+                             .row = row,
+                             .rpc = request.call,
+                             .arena = rpc_call_arena(request.call),
+                             .worker_idx = table->worker_idx,
+                             .now_ms = uv_now(rpc_call_loop(request.call)) };
+    if (!method_guard(&m, request.in)) {
+        rpc_call_fail(m.rpc, &m.why, NULL);
+        return;
+    }
+    if (method_is_signed(row) && row->signing->lifts_limits && m.claim.text.len > 0) {
+        rpc_call_trust(m.rpc);
+    }
+    if (row->serve != NULL) {
+        row->serve(&m, request.in, request.closure);
+        return;
+    }
+    request.caller = method_needs_certificate(row) ? NULL : &m.caller;
+    request.state = m.state;
+    service_kms_run(table->env->workers[table->worker_idx].kms, &request);
+}
+
+static void invoke_cb(ProtobufCService *base, unsigned method_idx, const ProtobufCMessage *in,
+                      ProtobufCClosure closure, void *closure_data) {
+    const struct dispatch_service *service = (const struct dispatch_service *)base;
+    const struct dispatch_table *table = service->table;
+    const struct method_row *row = service->rules[method_idx].ctx;
+    const struct service_request request = { .call = rpc_call_from(closure_data),
+                                             .row = row,
+                                             .in = in,
+                                             .response =
+                                                 base->descriptor->methods[method_idx].output,
+                                             .closure = closure };
+    /* The authority has enforced all of such a row. */
+    if (row->caller == METHOD_BY_APPLICATION && row->run != NULL && row->admit == NULL &&
+        row->check == NULL) {
+        service_kms_run(table->env->workers[table->worker_idx].kms, &request);
+    } else {
+        run_guarded(table, request);
+    }
+}
+
+void dispatch_table_init(struct dispatch_table *table, const struct method_entry *entries,
+                         size_t count, struct rpc_worker_cfg *out) {
+    ASSERT(count <= RPC_METHOD_COUNT_MAX);
+    out->service_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct method_row *row = entries[i].row;
+        ASSERT(row->caller != 0 && row->states != 0 && row->audit != 0);
+        ASSERT(method_is_signed(row) == (row->signing != NULL));
+        ASSERT((entries[i].service != NULL) == (row->run != NULL || row->serve != NULL));
+        table->rules[i] = (struct rpc_rule){ !method_needs_certificate(row), row };
+        if (entries[i].service == NULL || (i > 0 && entries[i].service == entries[i - 1].service)) {
+            continue;
+        }
+        ASSERT(out->service_count < RPC_SERVICE_COUNT_MAX);
+        struct dispatch_service *service = &table->services[out->service_count];
+        *service = (struct dispatch_service){ { entries[i].service, invoke_cb, NULL },
+                                              table,
+                                              &table->rules[i] };
+        out->services[out->service_count++] =
+            (struct rpc_service){ .service = &service->base, .rules = service->rules };
+    }
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rows of ApprovalService (dispatch/method.h). */
+#include "base/auth_rules.h"
+#include "features/approval/feature.h"
+#include "features/approval/internal.h"
+#include "features/approval/service.h"
+
+/* Each call reads all decisions, and may make the node pull from the other members. */
+static const struct auth_bucket_rate call_rate = { .per_minute = 1200, .burst_count = 100 };
+
+static bool take_token(struct admission *a, uint64_t now_ms) {
+    (void)pthread_mutex_lock(&a->mutex);
+    if (a->bucket.at_ms == 0) {
+        auth_bucket_fill(&a->bucket, call_rate, now_ms);
+    }
+    auth_bucket_refill(&a->bucket, call_rate, now_ms);
+    bool has_token = auth_bucket_take(&a->bucket);
+    (void)pthread_mutex_unlock(&a->mutex);
+    return has_token;
+}
+
+static RC admit(struct method_call *m) {
+    struct admission *admission = admission_of(m->env);
+    if (admission == NULL) {
+        status_set(&m->why, STATUS_FAILED_PRECONDITION,
+                   "this node does not require approval: its custodians' file has no line "
+                   "\"approval on\", or it is a development node");
+        return ERR(INVALID);
+    }
+    m->state = admission;
+    m->caller.app_id = AUTH_APP_ID_CLUSTER;
+    return take_token(admission, m->now_ms)
+               ? OK
+               : FAIL(&m->why, QUOTA, "too many approval requests at once; try again");
+}
+
+METHOD(ApprovalService_ListApprovals, ANYBODY, SERVING, NOTHING, RESUMABLE, service_list_approvals,
+       "list_approvals", .admit = admit, .wrong_state = &service_not_serving);
+METHOD(ApprovalService_GetApprovalChallenge, ANYBODY, SERVING, NOTHING, RESUMABLE,
+       service_get_approval_challenge, "get_approval_challenge", .admit = admit,
+       .wrong_state = &service_not_serving);
+METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, SERVING, EFFECTS,
+               approval_check_custodian, RESUMABLE, service_submit_approval, "submit_approval",
+               .admit = admit, .wrong_state = &service_not_serving);

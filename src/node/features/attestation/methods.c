@@ -1,0 +1,5 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rows of the methods for attestation (dispatch/method.h). */
+#include "features/attestation/service.h"
+
+METHOD(NodeService_GetAttestation, ANYBODY, ALWAYS, NOTHING, DIRECT, attest_get, "get_attestation");
