@@ -20,7 +20,7 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
             "request",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
-            "approve", "audit", "usage", "cluster"]
+            "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster"]
 GROUPS = {"cluster": ["init"],
           "recovery": ["status", "fetch", "check", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],

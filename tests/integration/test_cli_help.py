@@ -17,6 +17,7 @@ NODES = f"{CLUSTER} server server-wallet rpc-url dev-dir measurement attestation
 CALLER = f"{NODES} identity"
 SIGNING = "sign-with request submit show-text signature"
 OWNER = f"{SIGNING} app-id permission issued"
+CHECKS = f"{CLUSTER} rpc-url measurement attestation-root nodes ignore"
 # Scripts rely on these, so an option is never removed.
 OPTIONS = {
     "derive": f"{CALLER} context format generation kdf length",
@@ -40,6 +41,9 @@ OPTIONS = {
     "secret set": f"{CALLER} {OWNER} env-file file format salt skip-attestation",
     "secret list": f"{CALLER} {OWNER}",
     "secret delete": f"{CALLER} {OWNER}",
+    "doctor": CHECKS,
+    "upgrade": f"{CHECKS} give-up gone once safe-file vulnerable",
+    "recover": f"{CHECKS} give-up gone once safe-file",
     "whoami": f"{CALLER}",
     "usage": f"{CALLER}",
     "status": f"{CALLER}",

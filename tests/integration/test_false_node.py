@@ -18,6 +18,7 @@ rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
 OFFLINE = {"request show", "request sign", "cluster init", "identity", "verify-statement", "anchor"}
+SURVEYS = {"doctor": "", "upgrade": "2", "recover": ""}  # They always ask all instances.
 PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
 WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}
 FORGED = "forged by the false node"
@@ -143,7 +144,8 @@ def scene(tmp_path_factory):
 
 
 @pytest.mark.parametrize("policy", ["option", "anchor"])
-@pytest.mark.parametrize("command", [row["name"] for row in TABLE if row["name"] not in OFFLINE])
+@pytest.mark.parametrize("command", [row["name"] for row in TABLE
+                                     if row["name"] not in {*OFFLINE, *SURVEYS}])
 def test_a_false_node_gets_nothing_and_changes_nothing(scene, command, policy):
     false, real = scene.false, scene.world.cluster.node(1)
     options = ("--measurement", scene.world.measurement(1)) if policy == "option" else (
@@ -164,6 +166,18 @@ def test_a_false_node_gets_nothing_and_changes_nothing(scene, command, policy):
             assert scene.user.files() == files
         assert "GetAttestation" in false.received
         assert false.received - PUBLIC == (WITHDRAWAL if "--withdraw" in use else set())
+
+
+@pytest.mark.parametrize("command", SURVEYS)
+def test_a_survey_reports_the_false_node_and_believes_nothing(scene, command):
+    false = scene.false
+    false.received = frozenset()
+    for false.conduct in "omits", "relays", "alters":
+        done = scene.run(command, SURVEYS[command], [], "--json", "--anchor-dir", "anchored", code=None)
+        assert [node["state"] for node in json.loads(done.stdout)["instances"]] == ["serving", "unknown"]
+        assert FORGED not in done.stdout + done.stderr and "cast send" not in done.stdout
+        assert command == "recover" or '"id":"attestation-' in done.stdout
+    assert false.received <= PUBLIC
 
 
 def test_without_a_policy_the_false_node_is_believed(scene):

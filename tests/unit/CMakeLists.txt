@@ -102,6 +102,7 @@ nova_test(node/features/named_keys/service_generations MODULES feature_named_key
 nova_test(node/features/recovery/recovery MODULES feature_recovery)
 nova_test(node/features/recovery/recovery_generations MODULES feature_recovery libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_backup MODULES formats libnovakms identity LIBRARIES ctl)
+nova_test(client/novakmsctl/ctl_doctor MODULES libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_key MODULES feature_recovery libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_rotate MODULES libnovakms crypto LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_witness MODULES libnovakms registry LIBRARIES ctl)

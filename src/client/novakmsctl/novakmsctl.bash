@@ -6,7 +6,7 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
@@ -52,9 +52,12 @@ _novakmsctl_values() {
     *' --format') echo 'hex base64 raw' ;;
     *' --from-version') echo '' ;;
     *' --generation') echo '' ;;
+    *' --give-up') echo '' ;;
+    *' --gone') echo '' ;;
     *' --identity') echo 'FILE' ;;
     'delete --if-version') echo 'any' ;;
     *' --if-version') echo 'absent any' ;;
+    *' --ignore') echo '' ;;
     *' --input-format') echo 'hex base64 raw' ;;
     *' --issued') echo '' ;;
     *' --kdf') echo 'nova-v1 nova-v2' ;;
@@ -68,6 +71,7 @@ _novakmsctl_values() {
     *' --limit') echo '' ;;
     *' --measurement') echo '' ;;
     *' --name') echo '' ;;
+    *' --nodes') echo '' ;;
     *' --nonce') echo '' ;;
     'certificate --out') echo 'DIR' ;;
     'recovery fetch --out') echo 'DIR' ;;

@@ -76,6 +76,7 @@ RC abi_decode_app(struct span data, struct abi_app *out, struct status *why) {
                              .latest_version_id = v[LATEST].number,
                              .status = (enum auth_app_status)v[STATUS].number };
     take_wallet(v[OWNER].bytes, &out->owner);
+    take_wallet(v[DAPP].bytes, &out->dapp_contract);
     return s.value_rc;
 }
 

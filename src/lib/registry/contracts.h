@@ -41,6 +41,7 @@ extern const char *const abi_contract_errors[];
 struct abi_app {
     uint64_t id;
     struct wallet owner;
+    struct wallet dapp_contract;
     uint64_t latest_version_id;
     enum auth_app_status status; /* AUTH_APP_STATUS_COUNT for an unknown status. */
 };

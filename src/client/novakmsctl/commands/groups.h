@@ -9,6 +9,7 @@ extern const struct ctl_group ctl_keys_group;
 extern const struct ctl_group ctl_secrets_group;
 extern const struct ctl_group ctl_cluster_group;
 extern const struct ctl_group ctl_status_group;
+extern const struct ctl_group ctl_doctor_group;
 extern const struct ctl_group ctl_identity_group;
 extern const struct ctl_group ctl_verify_group;
 extern const struct ctl_group ctl_backup_group;

@@ -12,6 +12,7 @@
 #include "novakmsctl/commands/audit/options.h"
 #include "novakmsctl/commands/backup/options.h"
 #include "novakmsctl/commands/cluster/options.h"
+#include "novakmsctl/commands/doctor/options.h"
 #include "novakmsctl/commands/identity/options.h"
 #include "novakmsctl/commands/keys/options.h"
 #include "novakmsctl/commands/kv/options.h"
@@ -93,6 +94,7 @@ struct ctl_options {
     struct ctl_audit_options audit;
     struct ctl_backup_options backup;
     struct ctl_contract_options contracts;
+    struct ctl_doctor_options doctor;
     struct ctl_identity_options identity;
     struct ctl_keys_options keys;
     struct ctl_kv_options kv;

@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out why a cluster does not serve, and what to do next. The order of the checks is the order of a recovery
+ * (checks.h). Silence never proves that an instance has exited: only the operator can say so, with --gone. */
+#include <inttypes.h>
+
+#include "novakmsctl/commands/doctor/checks.h"
+#include "novakmsctl/commands/doctor/guard.h"
+
+/* ---- Advice that several problems share ---- */
+
+/* Returns true if the operator has yet to account for a silent instance. */
+static bool ask_about_silent(struct ctl_item *item, const struct ctl_survey *s) {
+    const struct ctl_set silent = ctl_select(s, 0, IS_RUNNING | IS_GONE);
+    if (silent.count > 0) {
+        ctl_item_advise(item,
+                        "Check on the platform whether the instances that do not respond still "
+                        "run. If one does, fix the network and do not restart it: it may hold the "
+                        "only copy of some data. Name with --gone only those that have exited.");
+        ctl_item_again(item, s, "gone", &silent);
+    }
+    return silent.count > 0;
+}
+
+/* Returns false if the operator has declared no listed instance gone. */
+static bool stop_gone(struct ctl_item *item, const struct ctl_survey *s) {
+    const struct ctl_set gone = ctl_select(s, IS_GONE, 0);
+    if (gone.count == 0 || ctl_offer_stops(item, s, &gone) != NULL) {
+        return false;
+    }
+    ctl_item_advise(item, "Stop the instances that have exited on chain. That cannot be undone.");
+    return true;
+}
+
+void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
+                        const struct ctl_set *set) {
+    const struct ctl_set holders = ctl_set_without(*set, ctl_select(s, 0, HAS_SECRET));
+    ctl_item_save(item, s, &holders);
+    ctl_item_again(item, s, "give-up", set);
+}
+
+static void advise_deploy(struct ctl_item *item, const struct ctl_survey *s, uint64_t version_id,
+                          unsigned present_count) {
+    const unsigned count = ctl_wanted_count(s) - present_count;
+    const char *plural = count == 1 ? "" : "s";
+    if (version_id != 0 && s->versions[version_id].status == AUTH_VERSION_ENROLLED) {
+        ctl_item_advise(item, "On the platform, deploy %u instance%s of version %" PRIu64 ".",
+                        count, plural, version_id);
+    } else {
+        ctl_item_advise(item,
+                        "On the platform, deploy %u instance%s of an ENROLLED version that the "
+                        "custodians accept. If there is none, build and enroll one.",
+                        count, plural);
+    }
+}
+
+static void advise_give(struct ctl_item *item) {
+    ctl_item_advise(item, "Each custodian submits their share on their own machine, with two RPC "
+                          "providers of their choice.");
+    ctl_item_command(
+        item, CTL_BY_CUSTODIAN,
+        "recovery give shares --identity key.txt --chain-rpc \"$RPC1\" --chain-rpc \"$RPC2\"");
+}
+
+/* ---- What the operator has declared ---- */
+
+bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set running = ctl_select(s, IS_GONE | IS_RUNNING, 0);
+    const struct ctl_set heard = ctl_select(s, IS_GONE | IS_HEARD, 0);
+    const struct ctl_set given_up = ctl_select(s, IS_GIVEN_UP, 0);
+    const char *obstacle = ctl_stop_obstacle(s, &given_up);
+    if (running.count > 0) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_REFUSED, &running, "--gone names instances that respond."),
+            "Leave them out.");
+    } else if (heard.count > 0) {
+        ctl_item_advise(
+            ctl_report_add(
+                r, TOPIC_WAIT, &heard,
+                "--gone names instances with which another node has had contact recently."),
+            "Wait for three times DATA_SYNC_INTERVAL_SECONDS. If this stays, they still run.");
+    } else if (given_up.count > 0 && obstacle != NULL) {
+        struct ctl_item *item = ctl_report_add(r, TOPIC_REFUSED, &given_up,
+                                               "These instances cannot be given up: %s.", obstacle);
+        const struct ctl_set unsaved = ctl_select(s, IS_GIVEN_UP | HAS_SECRET, IS_SAVED);
+        ctl_item_advise(item,
+                        "Leave them running. Their data must be saved in this directory, and their "
+                        "secret must be on another node or with a threshold of custodians.");
+        ctl_item_save(item, s, &unsaved);
+    } else if (given_up.count > 0) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_STOP, &given_up, "These instances are given up.");
+        ctl_item_advise(
+            item,
+            "Ask the custodians to confirm that they have their shares. Then stop the instances on "
+            "chain. Leave their enclaves running until other nodes serve the data.");
+        (void)ctl_offer_stops(item, s, &given_up);
+    }
+    return running.count + heard.count + given_up.count > 0;
+}
+
+/* ---- No node serves data ---- */
+
+static bool check_stranded(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set stranded = ctl_select(s, IS_STRANDED, 0);
+    const uint64_t revoked_id = ctl_main_version(s, IS_STRANDED | IS_REVOKED, 0);
+    struct ctl_item *item = NULL;
+    if (stranded.count == 0) {
+        return false;
+    }
+    if (revoked_id != 0) {
+        item = ctl_report_add(r, TOPIC_VERSION_REVOKED, &stranded,
+                              "Version %" PRIu64 " was revoked while its nodes ran.", revoked_id);
+    } else {
+        item = ctl_report_add(
+            r, TOPIC_STRANDED, &stranded,
+            "The nodes that have the data cannot confirm their membership on chain.");
+    }
+    ctl_item_advise(
+        item, "Leave them running, and save their data (nodes of 0.2.0 and older refuse that).");
+    if (revoked_id == 0) {
+        ctl_item_advise(
+            item,
+            "Then fix the light client's upstream servers, and the nodes return by themselves.");
+    } else if (ctl_offer_version(item, s,
+                                 (struct ctl_change){ CTL_DEPRECATE_VERSION, revoked_id })) {
+        ctl_item_advise(
+            item, "If the revocation was a mistake, deprecating the version brings them back.");
+    }
+    ctl_item_advise(item, "Use --give-up only if they cannot or must not return.");
+    ctl_advise_give_up(item, s, &stranded);
+    return true;
+}
+
+static bool check_generation(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set holders = ctl_select(s, IS_MEMBER | HAS_SECRET, 0);
+    uint32_t missing = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        if (holders.has[i] && s->at[i].missing_generation == 0) {
+            return false; /* The others fetch it from this node. */
+        }
+        missing = holders.has[i] ? s->at[i].missing_generation : missing;
+    }
+    if (missing != 0) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_GENERATION_MISSING, &holders,
+                           "No responding node has generation %" PRIu32
+                           " of the master secret, and older shares do not yield it.",
+                           missing);
+        advise_give(item);
+        ctl_item_advise(
+            item, "Only if no such shares exist, the owner skips the entry with `rotate --skip`.");
+    }
+    return missing != 0;
+}
+
+static void report_restore(const struct ctl_survey *s, struct ctl_report *r,
+                           const struct ctl_set *held) {
+    struct ctl_item *item = ctl_report_add(r, TOPIC_DATA_LOST, held,
+                                           "The nodes have the master secret, but not the data.");
+    if (!ask_about_silent(item, s)) {
+        ctl_item_advise(
+            item, "KMSRegistry's owner restores the newest backup, and checks its date before "
+                  "signing. Only if there is no backup at all, use `recovery resume`.");
+        ctl_item_command(item, CTL_BY_OWNER, "restore kms.backup%s",
+                         s->has_saved_files ? " node-*.unproven" : "");
+    }
+}
+
+static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
+    const struct ctl_set waiting = ctl_of_version(s, version_id, IS_MEMBER | AWAITS_SHARES);
+    const struct ctl_instance *collector = &s->at[ctl_set_first(&waiting)];
+    for (size_t i = 0; i < s->count; i++) {
+        collector =
+            waiting.has[i] && s->at[i].given_count > collector->given_count ? &s->at[i] : collector;
+    }
+    struct ctl_item *item =
+        ctl_report_add(r, TOPIC_SECRET_LOST, &waiting,
+                       "No responding node has the master secret. %" PRIu32 " of %" PRIu32
+                       " shares are submitted. Awaited: %s.",
+                       collector->given_count, collector->threshold, collector->awaited);
+    if (ask_about_silent(item, s)) {
+        return;
+    }
+    if (waiting.count < ctl_wanted_count(s) && collector->given_count == 0) {
+        /* A lone instance of another version may only have been awaiting approval. */
+        const uint64_t lost_id = ctl_main_version(s, IS_GONE | IS_MEMBER, 0);
+        const uint64_t id = lost_id != 0 ? lost_id : version_id;
+        advise_deploy(item, s, id, ctl_of_version(s, id, IS_MEMBER | AWAITS_SHARES).count);
+        return;
+    }
+    /* With approval on, an old node of other code would return as a second cluster, so `give` refuses. */
+    const bool is_other_code =
+        ctl_of_version(s, version_id, IS_GONE).count < ctl_select(s, IS_GONE, 0).count;
+    if (is_other_code && ctl_instance_is(collector, REQUIRES_APPROVAL, 0) && stop_gone(item, s)) {
+        return;
+    }
+    advise_give(item);
+    ctl_item_advise(item, "Their anchors must accept version %" PRIu64 ".", version_id);
+}
+
+/* Shares and a restore must wait for any running node that may yet serve the data. */
+static bool may_have_data(const struct ctl_survey *s) {
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        const bool is_disowned = ctl_instance_is(node, IS_TRUSTED, 0) &&
+                                 node->verdicts[TOPIC_ATTESTATION_FAILED] != CTL_PASSES;
+        if (ctl_instance_is(node, IS_MEMBER | HAS_SECRET, AWAITS_RESTORE) ||
+            (ctl_instance_is(node, IS_OPAQUE, 0) && !is_disowned)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void report_no_service(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set running = ctl_select(s, IS_RUNNING, 0);
+    const struct ctl_set held = ctl_select(s, IS_MEMBER | AWAITS_RESTORE, 0);
+    const uint64_t waiting_id = ctl_main_version(s, IS_MEMBER | AWAITS_SHARES, 0);
+    const bool may_return = may_have_data(s);
+    if (held.count > 0 && !may_return) {
+        report_restore(s, r, &held);
+    } else if (waiting_id != 0 && !may_return) {
+        report_shares(s, r, waiting_id);
+    } else if (may_return || ctl_select(s, IS_RUNNING, IS_REVOKED).count > 0) {
+        struct ctl_item *item = ctl_report_add(r, TOPIC_NO_SERVICE, &running,
+                                               "Nodes run, but none is known to serve data.");
+        ctl_item_advise(item, "Leave them running. Wait for nodes that are starting; otherwise "
+                              "remove the reason that each one reports.");
+        if (ctl_select(s, IS_OPAQUE, IS_TRUSTED).count > 0) {
+            ctl_item_advise(item, "A node whose code you do not accept may have the data. Name its "
+                                  "code with --measurement, or go on without it: --ignore "
+                                  "attestation-failed,attestation-missing.");
+        }
+        ctl_item_command(item, CTL_BY_OPERATOR, "recovery status");
+    } else {
+        const struct ctl_set silent = ctl_select(s, 0, IS_RUNNING);
+        struct ctl_item *item = ctl_report_add(
+            r, TOPIC_NO_NODE, &silent, "%s",
+            s->count == 0 ? "The registry lists no active instance." : "No member responds.");
+        if (!ask_about_silent(item, s)) {
+            advise_deploy(item, s, ctl_main_version(s, IS_MEMBER, 0), 0);
+        }
+        ctl_item_advise(item, "Do not reset the master secret's hash on chain.");
+    }
+}
+
+/* ---- Some node serves data ---- */
+
+static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set known = ctl_select(s, IS_WORKING | HAS_PAGES, 0);
+    const struct ctl_set able = ctl_select(s, IS_WORKING | HAS_PAGES, LACKS_MAJORITY);
+    if (known.count == 0) {
+        return false;
+    }
+    /* The side to keep has a majority, and the newest instance: after a recovery, it has served last. */
+    size_t kept_idx = ctl_set_first(&known);
+    for (size_t i = 0; i < s->count; i++) {
+        kept_idx = able.has[i] ? i : kept_idx;
+    }
+    const struct ctl_set kept = ctl_side_of(s, kept_idx);
+    const struct ctl_set others = ctl_set_without(known, kept);
+    if (others.count == 0) {
+        return false;
+    }
+    const bool is_split = ctl_set_without(able, kept).count > 0;
+    struct ctl_item *item = ctl_report_add(
+        r, is_split ? TOPIC_TWO_CLUSTERS : TOPIC_PARTITION, &others,
+        "These nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
+        s->at[kept_idx].id, is_split ? " Both sides have a majority." : "");
+    ctl_item_advise(
+        item,
+        "Restart no node. Save their data, and fix the network between the nodes. With approval "
+        "on, old nodes that return after a recovery on another version never join: decide which "
+        "side stays, and give up the other. A selective restore can read the saved files.");
+    ctl_advise_give_up(item, s, &others);
+    return true;
+}
+
+static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set lacking = ctl_select(s, IS_WORKING | LACKS_MAJORITY, 0);
+    if (lacking.count == 0) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(r, TOPIC_MAJORITY_LOST, &lacking,
+                                           "These nodes reach no majority of the voters.");
+    ctl_item_advise(
+        item, "Restart no node, and save their data. New nodes alone bring no majority back.");
+    ctl_item_save(item, s, &lacking);
+    if (!stop_gone(item, s) && !ask_about_silent(item, s)) {
+        ctl_item_advise(item,
+                        "After a stop on chain, wait for three times REGISTRY_REFRESH_SECONDS. "
+                        "Otherwise remove the reason that the other voters report.");
+    }
+    return true;
+}
+
+bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
+    if (!s->is_app_active) {
+        struct ctl_item *item = ctl_report_add(r, TOPIC_APP_INACTIVE, NULL,
+                                               "The KMS app is not ACTIVE in the registry.");
+        const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
+        ctl_item_advise(
+            item,
+            "Leave the nodes running, save their data, and ask the platform to activate the app.");
+        ctl_item_save(item, s, &holders);
+        return true;
+    }
+    if (ctl_check_verdicts(s, r, TOPIC_TAKEOVER)) {
+        return true;
+    }
+    if (s->unexamined_count > 0) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_TOO_MANY, NULL, "The registry lists %zu active instances.",
+                           s->count + s->unexamined_count);
+        if (!stop_gone(item, s)) {
+            (void)ask_about_silent(item, s);
+        }
+        return true;
+    }
+    if (ctl_select(s, IS_WORKING, 0).count > 0) {
+        return check_sides(s, r) || ctl_check_verdicts(s, r, TOPIC_CHAIN_STALE) ||
+               check_majority(s, r) || check_generation(s, r);
+    }
+    if (!check_stranded(s, r) && !check_generation(s, r)) {
+        report_no_service(s, r);
+    }
+    return true;
+}
+
+bool ctl_check_unreachable(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set silent = ctl_select(s, 0, IS_RUNNING);
+    if (ctl_select(s, 0, IS_RUNNING | IS_LEAVING).count == 0) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(
+        r, TOPIC_UNREACHABLE, &silent, "These instances are active on chain, but do not respond.");
+    if (!stop_gone(item, s)) {
+        (void)ask_about_silent(item, s);
+    }
+    return true;
+}
+
+void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set working = ctl_select(s, IS_WORKING, 0);
+    const struct ctl_set excluded = ctl_select(s, IS_RUNNING, IS_MEMBER);
+    const struct ctl_set idle = ctl_select(s, IS_RUNNING | IS_MEMBER, IS_WORKING | AWAITS_APPROVAL);
+    const struct ctl_set unsettled = ctl_unsettled(s);
+    (void)ctl_check_unreachable(s, r);
+    if (excluded.count > 0) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_EXCLUDED, &excluded,
+                           "These instances run, but their version is revoked, or they were "
+                           "registered without zero-knowledge verification.");
+        ctl_item_advise(item, "Save any data that they have, and stop them on chain. Do not "
+                              "deprecate a revoked version.");
+        ctl_advise_give_up(item, s, &excluded);
+    }
+    if (idle.count > 0) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_OUT_OF_SERVICE, &idle,
+                           "These members are not known to serve data, although others do.");
+        ctl_item_advise(item, "Wait for nodes that are starting; otherwise remove the reason that "
+                              "each one reports. Submit no share, and restore no backup.");
+        ctl_item_command(item, CTL_BY_OPERATOR, "recovery status");
+    }
+    if (working.count < ctl_wanted_count(s)) {
+        advise_deploy(ctl_report_add(r, TOPIC_FEW_NODES, NULL, "Only %u of %u nodes serve.",
+                                     working.count, ctl_wanted_count(s)),
+                      s, ctl_main_version(s, IS_WORKING, 0), working.count);
+    }
+    if (unsettled.count > 0) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_UNSETTLED, &unsettled,
+                                       "These nodes do not reach every serving node as a voter."),
+                        "Wait a minute after a node has joined. If this stays, cluster.members in "
+                        "their /status has the error.");
+    }
+}
+
+void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
+    if (ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+        return;
+    }
+    ctl_check_members(s, r);
+    if (r->count == 0 && !ctl_check_verdicts(s, r, TOPIC_NO_PAGES)) {
+        struct ctl_item *item = ctl_report_add(
+            r, TOPIC_DONE, NULL, "The cluster serves keys and data, and has its majority.");
+        item->is_last = true;
+        ctl_item_advise(item,
+                        "Shut down any enclave that you have stopped on chain, and give Prometheus "
+                        "the URLs of new nodes. Then check the shares and the backup.");
+        ctl_item_command(item, CTL_BY_OPERATOR, "doctor");
+    }
+}

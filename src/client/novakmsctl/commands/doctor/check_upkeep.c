@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks that a cluster is prepared for the next failure, and follows the production checklist (checks.h). The
+ * thresholds are those of docs/monitoring/alerts.yml. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "novakmsctl/commands/doctor/checks.h"
+
+#define BACKUP_AGE_S_MAX 3600u
+#define PERMISSION_LEFT_S_MIN (7ull * 86400)
+
+/* The topics on which each instance has its own verdict. */
+static const struct {
+    const char *detail;
+    const char *action;
+    const char *command; /* NULL: the remedy is on the platform. */
+} remedies[TOPIC_COUNT] = {
+    [TOPIC_TAKEOVER] = { "A takeover from Python or Rust nodes is under way.",
+                         "Keep all old enclaves running, and finish the takeover first.",
+                         "recovery status" },
+    [TOPIC_CHAIN_STALE] = { "These nodes' reads of the chain are overdue.",
+                            "Take a backup at once, and restart no node. Then fix the light "
+                            "client's upstream servers.",
+                            NULL },
+    [TOPIC_ATTESTATION_FAILED] = { "These instances do not prove the enrolled code, or code that "
+                                   "you accept.",
+                                   "Find the check that fails. If you have reviewed their code, "
+                                   "add it to your anchor. If you did not start them, treat the "
+                                   "secret as leaked.",
+                                   "verify" },
+    [TOPIC_ATTESTATION_MISSING] = { "These instances supply no attestation document.",
+                                    "Find the reason. Releases before 0.2.0 need an upgrade.",
+                                    "verify" },
+    [TOPIC_FORMER_SECRET] = { "These nodes keep a former master secret.",
+                              "Decide which secret the cluster needs before you replace any node.",
+                              "status" },
+    [TOPIC_ROTATION] = { "A rotation of the master secret is prepared.",
+                         "Finish or abandon it. Abandon it if the nodes are vulnerable, because "
+                         "they know its secret.",
+                         "rotate --status" },
+    [TOPIC_DETACHED] = { "A generation in use is not on chain, or was skipped.",
+                         "Keep its shares. After a reorganization, the owner appends it again.",
+                         "rotate --status" },
+    [TOPIC_GENERATIONS_UNREADABLE] = { "These nodes cannot read KMSGenerations.",
+                                       "Check the light client, and the address in the build.",
+                                       "rotate --status" },
+    [TOPIC_STORE_FILLING] = { "The store is above 80 % of MAX_STORE_BYTES.",
+                              "Upgrade to a version with more memory and a higher limit.", NULL },
+    [TOPIC_APP_FILLING] = { "An application is above 80 % of MAX_APP_STORAGE.",
+                            "Ask the applications to check their usage, or upgrade to a version "
+                            "with a higher limit.",
+                            NULL },
+    [TOPIC_WRITERS_FILLING] = { "The store remembers more than 12000 incarnations.",
+                                "Find the node that restarts repeatedly, and have applications "
+                                "rewrite old values.",
+                                NULL },
+    [TOPIC_MEMORY_LOW] = { "Less than 10 % of the memory is available.",
+                           "Upgrade to a version with more memory.", NULL },
+    [TOPIC_LAG] = { "These nodes are more than 30 seconds behind a member.",
+                    "Check their network and CPU load, and restart no node.", NULL },
+    [TOPIC_DATA_DIFFERS] = { "These nodes refuse a member's records, or their data differs after a "
+                             "repair.",
+                             "Take a backup from each node, and replace the node that differs.",
+                             NULL },
+    [TOPIC_RUNTIME_SCHEME] = { "These nodes do not know their runtime's encryption scheme.",
+                               "Keep the applications' images, and upgrade to a release that knows "
+                               "it.",
+                               NULL },
+    [TOPIC_NO_PAGES] = { "/status or /metrics of these nodes cannot be read.",
+                         "Allow both paths at their registered URLs.", NULL },
+    [TOPIC_APPROVAL_OFF] = { "The build does not require approval of new code.",
+                             "Consider `approval on` for the next version.", NULL },
+    [TOPIC_ROTATION_OFF] = { "The build names no KMSGenerations contract.",
+                             "Set NOVA_KMS_GENERATIONS in the next version.", NULL },
+    [TOPIC_TEE_KEY] = { "Applications need not prove their enclave key.",
+                        "Check the clients, and set NODE_REQUIRE_TEE_KEY=true in the next version.",
+                        NULL },
+    [TOPIC_HTTP_API] = { "The HTTP API is on.",
+                         "Unless an application needs it, set NODE_HTTP_API=false in the next "
+                         "version.",
+                         NULL },
+};
+
+bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum ctl_topic topic) {
+    const struct ctl_set failing = ctl_failing(s, topic);
+    if (failing.count == 0 || s->ignores[topic] || remedies[topic].detail == NULL) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(r, topic, &failing, "%s", remedies[topic].detail);
+    ctl_item_advise(item, "%s", remedies[topic].action);
+    if (remedies[topic].command != NULL) {
+        ctl_item_command(item, CTL_BY_OPERATOR, "%s", remedies[topic].command);
+    } else if (topic == TOPIC_CHAIN_STALE) {
+        ctl_item_backup(item);
+    }
+    return true;
+}
+
+bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
+    const struct ctl_set waiting = ctl_of_version(s, version_id, IS_MEMBER | AWAITS_APPROVAL);
+    if (waiting.count == 0) {
+        return false;
+    }
+    /* The whole reason names the member that was asked last, so it would repeat this step at every poll. */
+    const char *tally = NULL;
+    for (size_t i = 0; i < s->count && tally == NULL; i++) {
+        tally = waiting.has[i] ? strstr(s->at[i].reason, "approval is on: waiting") : NULL;
+    }
+    struct ctl_item *item =
+        ctl_report_add(r, TOPIC_UNAPPROVED, &waiting, "Version %" PRIu64 " is not admitted; %s.",
+                       version_id, tally != NULL ? tally : "each instance reports why");
+    ctl_item_advise(item, "If you did not enroll it, find out who did. Otherwise each custodian "
+                          "reviews the code, and approves it only if they obtain the same "
+                          "measurement themselves. Approved code gets every key.");
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "approve %s --identity key.txt",
+                     s->versions[version_id].measurement);
+    return true;
+}
+
+bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
+                      bool wants_all) {
+    const struct ctl_set working = ctl_of_version(s, version_id, IS_WORKING);
+    if (working.count == 0) {
+        return false;
+    }
+    const struct ctl_instance *worst = &s->at[ctl_set_first(&working)];
+    for (size_t i = 0; i < s->count; i++) {
+        worst = working.has[i] && s->at[i].fetched_count < worst->fetched_count ? &s->at[i] : worst;
+    }
+    if (worst->threshold == 0 && !s->ignores[TOPIC_NO_CUSTODIANS]) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_NO_CUSTODIANS, NULL,
+                                       "Version %" PRIu64 " has no custodians.", version_id),
+                        "List custodians in a new version, and upgrade to it.");
+        return true;
+    }
+    const enum ctl_topic topic =
+        worst->fetched_count < worst->threshold ? TOPIC_FEW_SHARES : TOPIC_SHARE_MISSING;
+    if (worst->fetched_count >= (wants_all ? worst->custodian_count : worst->threshold) ||
+        s->ignores[topic]) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(
+        r, topic, NULL,
+        "%" PRIu32 " of %" PRIu32
+        " custodians are known to have their share, and a recovery needs %" PRIu32 ". Missing: %s.",
+        worst->fetched_count, worst->custodian_count, worst->threshold, worst->awaited);
+    ctl_item_advise(
+        item, "Each of them fetches their share; after a change of the list, into a new folder.");
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+    return true;
+}
+
+/* The record of a backup is replicated, so the oldest report counts: one node cannot hide a missing backup. */
+static const struct ctl_instance *backup_witness(const struct ctl_survey *s) {
+    const struct ctl_instance *oldest = NULL;
+    for (size_t i = 0; i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], IS_WORKING | REPORTS_BACKUPS, 0) &&
+            (oldest == NULL || s->at[i].backup_unix_s < oldest->backup_unix_s)) {
+            oldest = &s->at[i];
+        }
+    }
+    return oldest;
+}
+
+bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_instance *node = backup_witness(s);
+    if (node == NULL || node->backup_unix_s + BACKUP_AGE_S_MAX >= s->now_unix_s ||
+        s->ignores[node->backup_unix_s == 0 ? TOPIC_NO_BACKUP : TOPIC_BACKUP_OLD]) {
+        return false;
+    }
+    struct ctl_item *item =
+        node->backup_unix_s == 0
+            ? ctl_report_add(r, TOPIC_NO_BACKUP, NULL, "The nodes know of no backup.")
+            : ctl_report_add(r, TOPIC_BACKUP_OLD, NULL,
+                             "The last backup is more than %" PRIu64 " h old.",
+                             (s->now_unix_s - node->backup_unix_s) / 3600);
+    ctl_item_advise(item, "Take a backup on the backup machine, and check its schedule.");
+    ctl_item_backup(item);
+    return true;
+}
+
+static void check_permission(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_instance *node = backup_witness(s);
+    if (node == NULL) {
+        (void)ctl_report_add(r, TOPIC_UNCHECKED_CUSTODY, NULL, "%s",
+                             ctl_select(s, IS_WORKING, 0).count == 0
+                                 ? "The shares, the backup and its permission: no node serves data."
+                                 : "The backup and its permission: no node reports them.");
+    } else if (node->permission_unix_s != 0 &&
+               node->permission_unix_s < s->now_unix_s + PERMISSION_LEFT_S_MIN) {
+        struct ctl_item *item = ctl_report_add(
+            r, TOPIC_PERMISSION, NULL, "The permission of the last backup %s.",
+            node->permission_unix_s <= s->now_unix_s ? "has expired" : "expires within 7 days");
+        ctl_item_advise(item, "KMSRegistry's owner renews it for the backup key's wallet. The next "
+                              "backup clears this problem.");
+        ctl_item_command(item, CTL_BY_OWNER,
+                         "permit \"$BACKUP_WALLET\" --ttl 90d --out permission");
+    }
+}
+
+static void check_versions(const struct ctl_survey *s, struct ctl_report *r, uint64_t newest_id) {
+    const struct ctl_set older =
+        ctl_set_without(ctl_select(s, IS_WORKING, 0), ctl_of_version(s, newest_id, 0));
+    char unused[STATUS_TEXT_BYTES] = "";
+    struct ctl_item *item = NULL;
+    for (uint64_t id = 1; id <= s->version_count; id++) {
+        if (s->versions[id].status != AUTH_VERSION_REVOKED && ctl_of_version(s, id, 0).count == 0) {
+            ctl_append(unused, sizeof(unused), "%s%" PRIu64, unused[0] == '\0' ? "" : ", ", id);
+        }
+    }
+    if (older.count > 0) {
+        item = ctl_report_add(r, TOPIC_VERSIONS_DIFFER, &older,
+                              "These nodes run an older version than %" PRIu64 ".", newest_id);
+        ctl_item_advise(item, "Finish the upgrade. To roll back, name the older version instead.");
+    } else if (s->versions[newest_id].status != AUTH_VERSION_ENROLLED) {
+        item = ctl_report_add(r, TOPIC_DEPRECATED, NULL,
+                              "The running version %" PRIu64 " is DEPRECATED.", newest_id);
+        ctl_item_advise(item, "Upgrade to an ENROLLED version that you have built.");
+        newest_id = s->version_count +
+                    (s->versions[s->version_count].status == AUTH_VERSION_ENROLLED ? 0 : 1);
+    } else if (unused[0] != '\0') {
+        item = ctl_report_add(r, TOPIC_SPARE_VERSION, NULL,
+                              "Versions without an instance are not revoked: %s.", unused);
+        ctl_item_advise(item, "Revoke them, unless you keep one for an upgrade or a rollback.");
+    } else {
+        return;
+    }
+    ctl_item_command(item, CTL_BY_OPERATOR, "upgrade %" PRIu64, newest_id);
+}
+
+static void check_memory(const struct ctl_survey *s, struct ctl_report *r) {
+    struct ctl_set smaller = { 0 };
+    uint64_t most = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        most = s->at[i].store_bytes_max > most ? s->at[i].store_bytes_max : most;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->at[i].store_bytes_max != 0 && s->at[i].store_bytes_max < most - most / 10) {
+            ctl_set_add(&smaller, i);
+        }
+    }
+    if (smaller.count > 0) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_MEMORY_DIFFERS, &smaller,
+                                       "These nodes have a lower storage limit than others."),
+                        "Replace them by nodes with the same memory and settings.");
+    }
+}
+
+static void check_contract(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set foreign = ctl_failing(s, TOPIC_CONTRACT);
+    struct ctl_set changed = { 0 };
+    for (size_t i = 0; s->has_contract && i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], IS_MEMBER | HAS_SECRET, 0) &&
+            strcmp(s->at[i].secret_hash, s->secret_hash) != 0) {
+            ctl_set_add(&changed, i);
+        }
+    }
+    if (s->is_contract_foreign || foreign.count > 0) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_CONTRACT, &foreign, "%s",
+                           s->is_contract_foreign
+                               ? "KMSRegistry names another app or NovaAppRegistry."
+                               : "These nodes' KMSRegistry is not the app's dappContract."),
+            "Compare the build's trust roots with the app's form on the platform, and with "
+            "KMSRegistry's kmsAppId() and novaAppRegistry().");
+    } else if (changed.count > 0) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_SECRET_CHANGED, &changed,
+                           "The hash on chain is not that of these nodes' master secret."),
+            "Stop no node, and find out who has reset the hash.");
+    }
+    if (!s->has_contract) {
+        (void)ctl_report_add(
+            r, TOPIC_UNCHECKED_CONTRACT, NULL,
+            "KMSRegistry's settings, owner and hash: the app's dappContract cannot be read.");
+    }
+    if (s->is_owner_key || s->is_app_owner_key) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_OWNER_KEY, NULL, "A single key owns %s%s%s.",
+                           s->is_owner_key ? "KMSRegistry" : "",
+                           s->is_owner_key && s->is_app_owner_key ? ", and a single key owns " : "",
+                           s->is_app_owner_key ? "the app" : ""),
+            "Use a multisig or a hardware wallet. The platform may own the app.");
+    }
+}
+
+static void list_unchecked(const struct ctl_survey *s, struct ctl_report *r) {
+    struct ctl_set older = { 0 };
+    char ids[STATUS_TEXT_BYTES] = "";
+    for (size_t topic = 0; topic < TOPIC_COUNT; topic++) {
+        bool is_unchecked = false;
+        for (size_t i = 0; i < s->count; i++) {
+            if (s->at[i].verdicts[topic] == CTL_NOT_REPORTED) {
+                ctl_set_add(&older, i);
+                is_unchecked = true;
+            }
+        }
+        if (is_unchecked) {
+            ctl_append(ids, sizeof(ids), "%s%s", ids[0] == '\0' ? "" : ", ", ctl_topics[topic].id);
+        }
+    }
+    if (older.count > 0) {
+        (void)ctl_report_add(r, TOPIC_UNCHECKED_RELEASE, &older,
+                             "What these nodes do not report: %s.", ids);
+    }
+    if (!s->is_code_pinned) {
+        (void)ctl_report_add(
+            r, TOPIC_UNCHECKED_CODE, NULL,
+            "That the enrolled code is yours: there is no anchor and no --measurement.");
+    }
+    (void)ctl_report_add(
+        r, TOPIC_UNCHECKED_PEOPLE, NULL,
+        "The backup file (`backup --check`), the custodians' files and anchors (`recovery check`), "
+        "who set the first hash, the recovery drill, and that alerts reach somebody.");
+}
+
+void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
+    uint64_t newest_id = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], IS_WORKING, 0) && s->at[i].version_id > newest_id) {
+            newest_id = s->at[i].version_id;
+        }
+    }
+    (void)ctl_check_outage(s, r);
+    if (newest_id != 0) {
+        ctl_check_members(s, r);
+        (void)ctl_check_approval(s, r, ctl_main_version(s, IS_MEMBER | AWAITS_APPROVAL, 0));
+        (void)ctl_check_shares(s, r, newest_id, true);
+        (void)ctl_check_backup(s, r);
+        check_versions(s, r, newest_id);
+    }
+    for (unsigned topic = CTL_TOPIC_IGNORABLE_FIRST; topic < TOPIC_COUNT; topic++) {
+        (void)ctl_check_verdicts(s, r, (enum ctl_topic)topic);
+    }
+    check_permission(s, r);
+    check_memory(s, r);
+    check_contract(s, r);
+    list_unchecked(s, r);
+}

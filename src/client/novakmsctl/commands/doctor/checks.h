@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checks of a survey. Each function appends its findings to the report; a bool says whether it has added any.
+ * Pure. */
+#pragma once
+
+#include "novakmsctl/commands/doctor/report.h"
+
+/* ---- One function for each command ---- */
+
+void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r);
+/* These two add at least one item, and the first is the next step. */
+void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r);
+void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
+                      bool is_vulnerable);
+
+/* ---- Whether the cluster serves (check_service.c) ---- */
+
+/* Acts on --give-up, and refuses a --gone that is evidently wrong. */
+bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r);
+/* Finds the most urgent reason for which calls fail, or are about to. */
+bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r);
+bool ctl_check_unreachable(const struct ctl_survey *s, struct ctl_report *r);
+/* Finds missing and idle nodes of a cluster in which some node serves. */
+void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r);
+/* Advises to save the data of running instances, and then to give them up. */
+void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
+                        const struct ctl_set *set);
+
+/* ---- Whether it is prepared for the next failure (check_upkeep.c) ---- */
+
+/* Reports the instances whose verdict on this topic is CTL_FAILS, unless the operator ignores the topic. */
+bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum ctl_topic topic);
+bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
+bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r);
+/* Reports a list of custodians that cannot recover the secret; with wants_all, also a single missing share. */
+bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
+                      bool wants_all);

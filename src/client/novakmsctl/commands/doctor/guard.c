@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which transactions are safe (guard.h). */
+#include "novakmsctl/commands/doctor/guard.h"
+
+#include <string.h>
+
+struct ctl_set ctl_unsettled(const struct ctl_survey *s) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        if (!ctl_instance_is(node, IS_WORKING | HAS_PAGES, 0)) {
+            continue;
+        }
+        const unsigned count = ctl_side_of(s, i).count;
+        if (node->reachable_count + 1 < count ||
+            (node->voter_count != 0 && node->voter_count < count)) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+/* `keepers` are the trusted, working nodes that stay. */
+static const char *copy_obstacle(const struct ctl_survey *s, size_t idx,
+                                 const struct ctl_set *keepers) {
+    const struct ctl_instance *node = &s->at[idx];
+    const bool is_given_up = ctl_instance_is(node, IS_GIVEN_UP, 0);
+    bool has_secret = is_given_up && node->threshold > 0 && node->fetched_count >= node->threshold;
+    bool has_data = ctl_instance_is(node, IS_GIVEN_UP | IS_SAVED, 0);
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *keeper = &s->at[i];
+        if (keepers->has[i] && strcmp(keeper->secret_hash, node->secret_hash) == 0 &&
+            keeper->generation >= node->generation) {
+            has_secret = true;
+            has_data = has_data || ctl_instance_is(node, AWAITS_RESTORE, 0) ||
+                       (keeper->reaches.has[idx] && keeper->verdicts[TOPIC_LAG] != CTL_FAILS &&
+                        keeper->verdicts[TOPIC_DATA_DIFFERS] != CTL_FAILS);
+        }
+    }
+    if (!has_secret) {
+        return "that could cost the last copy of the master secret: no verified node that stays "
+               "has it";
+    }
+    return has_data
+               ? NULL
+               : "that could cost the last copy of some data: it is neither replicated nor saved";
+}
+
+static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
+                                     const struct ctl_set *set, const struct ctl_set *keepers) {
+    if (keepers->count == 0) {
+        return "no verified node would serve";
+    }
+    /* Of two clusters, one can be given up as a whole. */
+    const struct ctl_set rest = ctl_instance_is(&s->at[idx], IS_WORKING, 0)
+                                    ? ctl_set_without(ctl_side_of(s, idx), *set)
+                                    : *keepers;
+    const struct ctl_set unsettled = ctl_unsettled(s);
+    if (ctl_select(s, IS_WORKING, HAS_PAGES).count > 0) {
+        return "the voters are unknown, because a node's /status or /metrics cannot be read";
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        if (!rest.has[i]) {
+            continue;
+        }
+        /* Without a voter set, every listed member counts, and only one may change at a time. */
+        const bool has_voters = s->at[i].voter_count != 0;
+        const uint64_t count =
+            has_voters ? s->at[i].voter_count : ctl_select(s, IS_MEMBER, 0).count;
+        if (unsettled.has[i]) {
+            return "the nodes that stay do not all vote and reach each other yet";
+        }
+        if (rest.count <= count / 2 || (!has_voters && set->count > 1)) {
+            return "that would cost the majority of the voters";
+        }
+    }
+    const bool keeps_majority =
+        ctl_set_without(*keepers, ctl_select(s, LACKS_MAJORITY, 0)).count > 0;
+    return keeps_majority || ctl_instance_is(&s->at[idx], LACKS_MAJORITY, 0)
+               ? NULL
+               : "the nodes that stay have no majority";
+}
+
+static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set) {
+    const struct ctl_instance *node = &s->at[idx];
+    const struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
+    if (ctl_instance_is(node, IS_GONE, IS_RUNNING | IS_HEARD)) {
+        return NULL;
+    }
+    if (ctl_instance_is(node, IS_LEAVING, IS_RUNNING)) {
+        return majority_obstacle(s, idx, set, &keepers);
+    }
+    if (ctl_instance_is(node, IS_HEARD, IS_RUNNING)) {
+        return "another node has had contact with one of them recently, so it may still run";
+    }
+    if (!ctl_instance_is(node, IS_RUNNING, IS_OPAQUE)) {
+        return "the state of one of them is unknown, so it may hold the only copy of some data";
+    }
+    if (node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS && !s->ignores[TOPIC_FORMER_SECRET]) {
+        return "that could cost the last copy of a former master secret (--ignore former-secret "
+               "accepts that)";
+    }
+    const char *obstacle =
+        ctl_instance_is(node, HAS_SECRET, 0) ? copy_obstacle(s, idx, &keepers) : NULL;
+    return obstacle == NULL && ctl_instance_is(node, IS_WORKING, 0)
+               ? majority_obstacle(s, idx, set, &keepers)
+               : obstacle;
+}
+
+const char *ctl_stop_obstacle(const struct ctl_survey *s, const struct ctl_set *set) {
+    const char *obstacle =
+        ctl_failing(s, TOPIC_TAKEOVER).count > 0 ? "a takeover is under way" : NULL;
+    for (size_t i = 0; i < s->count && obstacle == NULL; i++) {
+        obstacle = set->has[i] ? obstacle_of(s, i, set) : NULL;
+    }
+    return obstacle;
+}
+
+static void add(struct ctl_item *item, struct ctl_change change) {
+    if (item->change_count < CTL_CHANGE_COUNT_MAX) {
+        item->changes[item->change_count++] = change;
+    }
+}
+
+const char *ctl_offer_stops(struct ctl_item *item, const struct ctl_survey *s,
+                            const struct ctl_set *set) {
+    const char *obstacle = ctl_stop_obstacle(s, set);
+    for (size_t i = 0; i < s->count && obstacle == NULL; i++) {
+        if (set->has[i]) {
+            add(item, (struct ctl_change){ CTL_STOP_INSTANCE, s->at[i].id });
+        }
+    }
+    return obstacle;
+}
+
+static bool is_safe(const struct ctl_survey *s, struct ctl_change change) {
+    const enum auth_version_status status = s->versions[change.id].status;
+    if (change.kind == CTL_REVOKE_VERSION) {
+        return status != AUTH_VERSION_REVOKED && ctl_of_version(s, change.id, 0).count == 0 &&
+               ctl_select(s, IS_WORKING | IS_TRUSTED, 0).count > 0;
+    }
+    if (status == AUTH_VERSION_REVOKED) {
+        /* This undoes the revocation. Beside members that may have recovered, that makes a second cluster. */
+        return ctl_select(s, IS_MEMBER, IS_GONE).count ==
+               ctl_select(s, IS_MEMBER | IS_RUNNING, IS_GONE | IS_OPAQUE | HAS_SECRET).count;
+    }
+    bool has_successor = false;
+    for (size_t i = 0; i < s->count; i++) {
+        const uint64_t id = s->at[i].version_id;
+        has_successor =
+            has_successor || (id != change.id && s->versions[id].status == AUTH_VERSION_ENROLLED &&
+                              ctl_instance_is(&s->at[i], IS_WORKING | IS_TRUSTED, 0));
+    }
+    return status == AUTH_VERSION_ENROLLED && has_successor;
+}
+
+bool ctl_offer_version(struct ctl_item *item, const struct ctl_survey *s,
+                       struct ctl_change change) {
+    ASSERT(change.kind != CTL_STOP_INSTANCE);
+    if (s->unexamined_count > 0 || !is_safe(s, change)) {
+        return false;
+    }
+    add(item, change);
+    return true;
+}

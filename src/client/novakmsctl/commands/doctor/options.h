@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The values of the options that this folder's table.c defines. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CTL_DOCTOR_LIST_COUNT_MAX 16
+
+struct ctl_doctor_options {
+    /* Each use of the option is one valid list. Unused places are NULL. */
+    const char *gone[CTL_DOCTOR_LIST_COUNT_MAX];
+    const char *give_up[CTL_DOCTOR_LIST_COUNT_MAX];
+    const char *ignore[CTL_DOCTOR_LIST_COUNT_MAX];
+    uint64_t node_count; /* 0: not given. */
+    bool is_vulnerable;
+    bool once;
+};

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides the next step towards a cluster that runs only one version (checks.h). A rollback is an upgrade to the
+ * older version. "Old" means any other version. */
+#include <inttypes.h>
+
+#include "novakmsctl/commands/doctor/checks.h"
+#include "novakmsctl/commands/doctor/guard.h"
+
+struct plan {
+    const struct ctl_survey *s;
+    struct ctl_report *r;
+    uint64_t version_id;
+    bool is_vulnerable;
+    struct ctl_set old;
+    struct ctl_set upgraded; /* The working nodes of the version. */
+};
+
+static void refuse_version(const struct plan *p, const char *status) {
+    ctl_item_advise(ctl_report_add(p->r, TOPIC_REFUSED, NULL,
+                                   "Version %" PRIu64 " is %s, so no instance of it can join.",
+                                   p->version_id, status),
+                    "Change something in its sources that changes the image, keep the current "
+                    "custodians, enroll the result, and upgrade to that version.");
+}
+
+/* Adds a step with this change for each old version that allows it. Returns NULL if none does. */
+static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
+                                 enum ctl_change_kind kind) {
+    struct ctl_item *item =
+        ctl_report_add(p->r, topic, NULL, "%s runs version %" PRIu64 ".",
+                       p->old.count == 0 ? "Every node" : "A serving node", p->version_id);
+    for (uint64_t id = 1; id <= p->s->version_count; id++) {
+        if (id != p->version_id && p->s->versions[id].status != AUTH_VERSION_REVOKED) {
+            (void)ctl_offer_version(item, p->s, (struct ctl_change){ kind, id });
+        }
+    }
+    if (item->change_count == 0) {
+        p->r->count--;
+        return NULL;
+    }
+    for (size_t i = 0; i < item->change_count && i + 1 < CTL_LINE_COUNT_MAX; i++) {
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor remove %s",
+                         p->s->versions[item->changes[i].id].measurement);
+    }
+    return item;
+}
+
+static bool deprecate(const struct plan *p) {
+    const bool is_due = p->is_vulnerable && p->upgraded.count > 0 &&
+                        p->s->versions[p->version_id].status == AUTH_VERSION_ENROLLED;
+    struct ctl_item *item = is_due ? withdraw(p, TOPIC_DEPRECATE, CTL_DEPRECATE_VERSION) : NULL;
+    if (item != NULL) {
+        ctl_item_advise(item,
+                        "Deprecate the other versions, so that no further instance of them gets "
+                        "the secret. Each custodian removes them from their anchor, and withdraws "
+                        "any approval of them. Meanwhile, deploy the remaining new instances.");
+    }
+    return item != NULL;
+}
+
+static void deploy(const struct plan *p, unsigned count) {
+    const struct ctl_survey *s = p->s;
+    const struct ctl_set joining =
+        ctl_set_without(ctl_of_version(s, p->version_id, 0), p->upgraded);
+    if (s->versions[p->version_id].status != AUTH_VERSION_ENROLLED) {
+        refuse_version(p, "DEPRECATED");
+        return;
+    }
+    if (ctl_check_approval(s, p->r, p->version_id)) {
+        return;
+    }
+    if (joining.count > 0) {
+        ctl_item_advise(
+            ctl_report_add(p->r, TOPIC_JOIN, &joining,
+                           "These new instances do not serve yet. The first reports: %s",
+                           s->at[ctl_set_first(&joining)].reason),
+            "Wait. If this stays, remove the reason that each one reports.");
+        return;
+    }
+    struct ctl_item *item = ctl_report_add(
+        p->r, TOPIC_DEPLOY, NULL,
+        "Version %" PRIu64 " has the measurement %s, and runs on %u of the serving nodes.",
+        p->version_id, s->versions[p->version_id].measurement, p->upgraded.count);
+    ctl_item_advise(item,
+                    "On the platform, deploy %u instance%s of it. Leave the other nodes running.",
+                    count, count == 1 ? "" : "s");
+    if (ctl_select(s, IS_WORKING | REPORTS_BACKUPS, 0).count == 0) {
+        ctl_item_advise(item, "The backup is not checked, because no node reports it. Take one "
+                              "first if the release can.");
+    }
+    if (p->upgraded.count == 0 && ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count == 0) {
+        ctl_item_advise(item, "Each custodian adds the measurement to their anchor, if they obtain "
+                              "the same one themselves.");
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor add %s",
+                         s->versions[p->version_id].measurement);
+    }
+}
+
+/* Returns the old instances that can go together, of which at most spare_count work. */
+static struct ctl_set choose_leavers(const struct plan *p, unsigned spare_count) {
+    struct ctl_set set = ctl_select(p->s, IS_LEAVING, 0);
+    if (set.count > 0) {
+        return set; /* Their transactions may be on the way. */
+    }
+    for (size_t i = 0; i < p->s->count && set.count < CTL_CHANGE_COUNT_MAX; i++) {
+        const unsigned cost = ctl_instance_is(&p->s->at[i], IS_WORKING, 0) ? 1 : 0;
+        struct ctl_set larger = set;
+        ctl_set_add(&larger, i);
+        if (p->old.has[i] && cost <= spare_count && ctl_stop_obstacle(p->s, &larger) == NULL) {
+            set = larger;
+            spare_count -= cost;
+        }
+    }
+    return set;
+}
+
+static void retire(const struct plan *p, unsigned spare_count) {
+    struct ctl_set set = choose_leavers(p, spare_count);
+    if (set.count == 0) {
+        ctl_set_add(&set, ctl_set_first(&p->old));
+    }
+    const char *obstacle = ctl_stop_obstacle(p->s, &set);
+    if (obstacle != NULL) {
+        struct ctl_item *item = ctl_report_add(
+            p->r, TOPIC_WAIT, &set, "These instances cannot be stopped yet: %s.", obstacle);
+        ctl_item_advise(item,
+                        "Leave them running. The nodes need a moment after each change. If this "
+                        "stays, add a node, or remove the problem that `doctor` reports.");
+        if (ctl_set_without(set, ctl_select(p->s, IS_STRANDED, 0)).count == 0) {
+            ctl_advise_give_up(item, p->s, &set);
+        }
+        return;
+    }
+    struct ctl_item *item = ctl_report_add(
+        p->r, TOPIC_STOP, &set,
+        "The other nodes have the secret, the data and a majority without these instances.");
+    ctl_item_advise(
+        item, "On the platform, shut down these instances and no others. Then stop them on chain.");
+    (void)ctl_offer_stops(item, p->s, &set);
+}
+
+/* Old nodes may fail these checks: that is a reason to replace them. */
+static bool check_new_nodes(const struct plan *p) {
+    static const enum ctl_topic topics[] = { TOPIC_ATTESTATION_FAILED, TOPIC_ATTESTATION_MISSING };
+    for (size_t i = 0; i < sizeof(topics) / sizeof(topics[0]); i++) {
+        if (ctl_set_without(ctl_failing(p->s, topics[i]), p->old).count > 0 &&
+            ctl_check_verdicts(p->s, p->r, topics[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns how many more nodes must serve before an old one goes. With --nodes, one spare node is enough. Without
+ * it, all new nodes start first, because a half-upgraded cluster does not show its original size. */
+static unsigned missing_count(const struct plan *p) {
+    const unsigned working = ctl_select(p->s, IS_WORKING, 0).count;
+    const unsigned old = working - p->upgraded.count;
+    unsigned wanted = ctl_wanted_count(p->s);
+    unsigned present = p->upgraded.count;
+    if (p->s->node_count == 0) {
+        wanted = old > wanted ? old : wanted;
+    } else if (old > 0) {
+        /* One of two voters cannot leave without an outage. */
+        wanted = wanted < 2 ? 3 : wanted + 1;
+        present = working;
+    }
+    if (present < wanted) {
+        return wanted - present;
+    }
+    return p->upgraded.count == 0 ? 1 : 0;
+}
+
+static void finish(const struct plan *p) {
+    struct ctl_item *item = withdraw(p, TOPIC_REVOKE, CTL_REVOKE_VERSION);
+    if (item != NULL) {
+        item->is_last = !p->is_vulnerable;
+        ctl_item_advise(item, "%s",
+                        p->is_vulnerable
+                            ? "Revoke the other versions now."
+                            : "Revoke the other versions once this one has proved itself: it has "
+                              "run under load, `backup --check` passes, and a node has joined "
+                              "since the last old one stopped.");
+        ctl_item_advise(item, "Each custodian fetches their share again now, and removes the other "
+                              "code from their anchor when it is revoked.");
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+        /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
+        const struct ctl_line first = item->lines[0];
+        item->lines[0] = item->lines[item->line_count - 1];
+        item->lines[item->line_count - 1] = first;
+        return;
+    }
+    item = ctl_report_add(
+        p->r, TOPIC_DONE, NULL,
+        "Every node runs version %" PRIu64 ", and all other versions are revoked.", p->version_id);
+    item->is_last = true;
+    ctl_item_advise(item, "Give Prometheus the URLs of the new nodes.");
+    if (p->is_vulnerable) {
+        ctl_item_advise(item, "The vulnerable nodes knew the master secret: rotate it, pin the new "
+                              "generation, and have the applications move.");
+        ctl_item_command(item, CTL_BY_OWNER, "rotate");
+    } else {
+        ctl_item_advise(
+            item,
+            "If a custodian has left, or approval was switched on, rotate the master secret.");
+        ctl_item_command(item, CTL_BY_OPERATOR, "doctor");
+    }
+}
+
+void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
+                      bool is_vulnerable) {
+    const struct plan p = { .s = s,
+                            .r = r,
+                            .version_id = version_id,
+                            .is_vulnerable = is_vulnerable,
+                            .old = ctl_set_without(ctl_select(s, 0, 0),
+                                                   ctl_of_version(s, version_id, 0)),
+                            .upgraded = ctl_of_version(s, version_id, IS_WORKING) };
+    if (ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+        return;
+    }
+    if (version_id > s->version_count) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_ENROLL, NULL,
+                           "Version %" PRIu64 " is not enrolled; the newest is %zu.", version_id,
+                           s->version_count),
+            "Build and enroll it on the platform, and send its commit to the custodians.");
+        return;
+    }
+    if (s->versions[version_id].status == AUTH_VERSION_REVOKED) {
+        refuse_version(&p, "REVOKED");
+        return;
+    }
+    if (ctl_check_unreachable(s, r) || check_new_nodes(&p)) {
+        return;
+    }
+    if (p.old.count > 0 && (ctl_check_verdicts(s, r, TOPIC_ROTATION) ||
+                            ctl_check_verdicts(s, r, TOPIC_FORMER_SECRET) || deprecate(&p) ||
+                            ctl_check_backup(s, r))) {
+        return;
+    }
+    const unsigned missing = ctl_select(s, IS_LEAVING, 0).count > 0 ? 0 : missing_count(&p);
+    const unsigned working = ctl_select(s, IS_WORKING, 0).count;
+    if (missing > 0) {
+        deploy(&p, missing);
+    } else if (ctl_check_shares(s, r, version_id, false)) {
+        return;
+    } else if (p.old.count > 0) {
+        retire(&p, working > ctl_wanted_count(s) ? working - ctl_wanted_count(s) : 0);
+    } else if (s->versions[version_id].status != AUTH_VERSION_ENROLLED) {
+        refuse_version(
+            &p, "DEPRECATED"); /* Revoking the others would leave no version that can start. */
+    } else {
+        finish(&p);
+    }
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Completes a report's commands with the options of this run (shell.h). */
+#include "novakmsctl/commands/doctor/shell.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "novakmsctl/commands/doctor/doctor.h"
+#include "novakmsctl/common/command.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
+
+#define PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789,.-_:/"
+
+static bool is_inherited(const char *name, const char *value) {
+    const char *variable = ctl_option_named(name)->env;
+    const char *set = variable == NULL ? NULL : text_variable(variable);
+    return set != NULL && strcmp(set, value) == 0;
+}
+
+/* Writes nothing for NULL, or for a value that the environment supplies. */
+static void print_option(FILE *out, const char *name, const char *value) {
+    if (value == NULL || is_inherited(name, value)) {
+        return;
+    }
+    const char *quote = value[strspn(value, PLAIN_CHARACTERS)] == '\0' ? "" : "'";
+    (void)fprintf(out, " --%s %s", name, quote);
+    for (const char *c = value; *c != '\0'; c++) {
+        (void)fprintf(out, "%c%s", *c, *c == '\'' ? "\\''" : "");
+    }
+    (void)fputs(quote, out);
+}
+
+static void print_number(FILE *out, const char *name, uint64_t number) {
+    char text[24] = "";
+    ctl_append(text, sizeof(text), "%" PRIu64, number);
+    print_option(out, name, number == 0 ? NULL : text);
+}
+
+static void print_cluster(FILE *out, const struct ctl_options *o) {
+    struct url_parts url;
+    if (o->cluster.file != NULL) {
+        print_option(out, "cluster", o->cluster.path);
+    } else {
+        print_option(out, "registry", o->where.registry);
+        print_number(out, "kms-app-id", o->where.kms_app_id);
+        print_number(out, "chain-id", o->where.chain_id);
+    }
+    if (o->cluster.names_rpc_url || is_inherited("rpc-url", o->where.rpc_url)) {
+        return;
+    }
+    /* The rest of a URL may be an API key, and cron mails this output. */
+    if (url_parse(o->where.rpc_url, &url).err == E_OK && url.is_origin) {
+        print_option(out, "rpc-url", o->where.rpc_url);
+    } else {
+        (void)fputs(" --rpc-url \"$RPC_URL\"", out);
+    }
+}
+
+static void print_trust(FILE *out, const struct ctl_options *o, const struct ctl_line *line) {
+    const struct client_measurements *accepted = ctl_trust_measurements(o->trust);
+    char list[CLIENT_MEASUREMENT_COUNT_MAX * CTL_HASH_TEXT_BYTES] = "";
+    /* A command that names only a node would not find the cluster's anchor. */
+    const bool is_needed = o->trust->source == CTL_TRUST_OPTION || line->kind == CTL_LINE_NODE;
+    for (size_t i = 0; is_needed && accepted != NULL && i < accepted->count; i++) {
+        const struct span bytes = { accepted->at[i], sizeof(accepted->at[i]) };
+        char hex[CTL_HASH_TEXT_BYTES];
+        ctl_append(list, sizeof(list), "%s%s", i == 0 ? "" : ",", ctl_hex_text(bytes, hex));
+    }
+    print_option(out, "measurement", list[0] == '\0' ? NULL : list);
+    print_option(out, "anchor-dir", o->anchor_dir);
+    print_option(out, "attestation-root", o->where.attestation_root);
+}
+
+static void print_procedure(FILE *out, const struct ctl_options *o) {
+    if (o->command->id == CTL_UPGRADE) {
+        (void)fprintf(out, " upgrade %" PRIu64 "%s", ctl_upgrade_version(o),
+                      o->doctor.is_vulnerable ? " --vulnerable" : "");
+    } else {
+        (void)fputs(" recover", out);
+    }
+    print_number(out, "nodes", o->doctor.node_count);
+    print_option(out, "safe-file", o->safe_file);
+    for (size_t i = 0; i < CTL_DOCTOR_LIST_COUNT_MAX; i++) {
+        /* What doctor's user does not want to hear is no permission to lose it. */
+        print_option(out, "ignore", o->command->id == CTL_DOCTOR ? NULL : o->doctor.ignore[i]);
+        print_option(out, "gone", o->doctor.gone[i]);
+    }
+}
+
+void ctl_line_print(FILE *out, const struct ctl_options *o, const struct ctl_line *line) {
+    (void)fputs("novakmsctl", out);
+    if (line->kind == CTL_LINE_AGAIN) {
+        print_procedure(out, o);
+    }
+    (void)fprintf(out, " %s", line->words);
+    if (line->actor == CTL_BY_CUSTODIAN) {
+        return; /* Custodians name the cluster and the code from their own records. */
+    }
+    if (line->kind == CTL_LINE_NODE) {
+        print_number(out, "chain-id", o->where.chain_id);
+    } else {
+        print_cluster(out, o);
+    }
+    print_trust(out, o, line);
+}

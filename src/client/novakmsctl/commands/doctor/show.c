@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The output of doctor, upgrade and recover (show.h). */
+#include "novakmsctl/commands/doctor/show.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "novakmsctl/commands/doctor/shell.h"
+#include "novakmsctl/common/anchor.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/transaction.h"
+
+#define COLUMN_COUNT 100
+
+static const char *const level_names[] = { "critical", "warning", "advice", "not checked", "step" };
+static const char *const actor_names[] = { "operator", "owner", "custodian" };
+
+static const char *state_of(const struct ctl_instance *node) {
+    static const struct {
+        unsigned traits;
+        const char *name;
+    } states[] = {
+        { IS_WORKING, "serving" },
+        { IS_OPAQUE, "unknown" },
+        { IS_STRANDED, "stranded" },
+        { AWAITS_RESTORE, "awaiting-restore" },
+        { AWAITS_APPROVAL, "awaiting-approval" },
+        { AWAITS_SHARES, "awaiting-shares" },
+        { IS_RUNNING, "out-of-service" },
+        { IS_HEARD, "heard-by-others" },
+        { IS_GONE, "gone" },
+    };
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        if (ctl_instance_is(node, states[i].traits, 0)) {
+            return states[i].name;
+        }
+    }
+    return "unreachable";
+}
+
+static struct ctl_transaction transaction_of(const struct ctl_options *o,
+                                             const struct ctl_survey *s, struct ctl_change change) {
+    static const struct {
+        const char *purpose;
+        const char *function;
+    } kinds[] = {
+        [CTL_STOP_INSTANCE] = { "Stop instance", "updateInstanceStatus(uint256,uint8)" },
+        [CTL_DEPRECATE_VERSION] = { "Deprecate version", "deprecateVersion(uint256,uint256)" },
+        [CTL_REVOKE_VERSION] = { "Revoke version", "revokeVersion(uint256,uint256)" },
+    };
+    const struct ctl_cluster cluster = ctl_cluster_of_options(o);
+    const bool is_stop = change.kind == CTL_STOP_INSTANCE;
+    struct ctl_transaction tx = { .sender = "the app's owner, which may be the platform",
+                                  .from = s->app_owner,
+                                  .chain_id = cluster.chain_id,
+                                  .to = cluster.app_registry,
+                                  .function = kinds[change.kind].function };
+    tx.args[0] = abi_word_of_number(is_stop ? change.id : cluster.kms_app_id);
+    tx.args[1] = abi_word_of_number(is_stop ? AUTH_INSTANCE_STOPPED : change.id);
+    ctl_append(tx.purpose, sizeof(tx.purpose), "%s %" PRIu64 ".", kinds[change.kind].purpose,
+               change.id);
+    return tx;
+}
+
+/* ---- Text ---- */
+
+/* Wraps a text. Only commands are indented by four, so no text of a node can pose as one. */
+static void print_paragraph(const char *text) {
+    while (*text != '\0') {
+        char line[COLUMN_COUNT - 1] = "";
+        size_t len = strnlen(text, sizeof(line) - 1);
+        memcpy(line, text, len);
+        char *space = strrchr(line, ' ');
+        if (text[len] != '\0' && space != NULL) {
+            *space = '\0';
+            len = (size_t)(space - line);
+        }
+        printf("  ");
+        ctl_print_text(stdout, line);
+        printf("\n");
+        text += len + strspn(text + len, " ");
+    }
+}
+
+static void print_instances(const struct ctl_survey *s) {
+    printf("INSTANCE  VERSION  STATE              URL AND RELEASE\n");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        printf("%-8" PRIu64 "  %-7" PRIu64 "  %-17s  %s%s", node->id, node->version_id,
+               state_of(node), node->url, node->release[0] == '\0' ? "" : "  ");
+        ctl_print_text(stdout, node->release);
+        printf("%s", node->reason[0] == '\0' ? "" : "\n  reason: ");
+        ctl_print_text(stdout, node->reason);
+        printf("\n");
+    }
+    printf("\n");
+}
+
+static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
+                       const struct ctl_item *item, const char *heading) {
+    static const char *const actors[] = { "You run", "KMSRegistry's owner runs",
+                                          "Each custodian runs" };
+    const struct ctl_topic_row *topic = &ctl_topics[item->topic];
+    char text[3 * CTL_LINE_BYTES] = "";
+    const char *lead = item->instances.count == 1 ? " (instance " : " (instances ";
+    printf("%s: %s", heading, topic->id);
+    for (size_t i = 0; i < s->count; i++) {
+        if (item->instances.has[i]) {
+            printf("%s%" PRIu64, lead, s->at[i].id);
+            lead = ", ";
+        }
+    }
+    printf("%s\n", item->instances.count > 0 ? ")" : "");
+    print_paragraph(item->detail);
+    print_paragraph(topic->consequence);
+    if (item->action[0] != '\0') {
+        ctl_append(text, sizeof(text), "%s See %s.", item->action, topic->page);
+        print_paragraph(text);
+    }
+    for (size_t i = 0; i < item->line_count; i++) {
+        if (item->lines[i].kind == CTL_LINE_AGAIN) {
+            printf("  Once you are sure, you run:\n");
+        } else if (i == 0 || item->lines[i].actor != item->lines[i - 1].actor) {
+            printf("  %s:\n", actors[item->lines[i].actor]);
+        }
+        printf("    ");
+        ctl_line_print(stdout, o, &item->lines[i]);
+        printf("\n");
+    }
+    printf("\n");
+    for (size_t i = 0; i < item->change_count; i++) {
+        const struct ctl_transaction tx = transaction_of(o, s, item->changes[i]);
+        ctl_transaction_print(stdout, &tx);
+    }
+}
+
+/* ---- JSON. NULL means that memory is exhausted, and spreads to the whole object. ---- */
+
+static void push(json_t **array, json_t *value) {
+    if (json_array_append_new(*array, value) != 0) {
+        json_decref(*array);
+        *array = NULL;
+    }
+}
+
+static json_t *line_json(const struct ctl_options *o, const struct ctl_line *line) {
+    char *text = NULL;
+    size_t len = 0;
+    FILE *out = open_memstream(&text, &len);
+    if (out == NULL) {
+        return NULL;
+    }
+    ctl_line_print(out, o, line);
+    json_t *command = fclose(out) == 0 ? ctl_json_text(text) : NULL;
+    free(text);
+    return json_pack("{s:s,s:o,s:b}", "who", actor_names[line->actor], "command", command,
+                     "needs_decision", line->kind == CTL_LINE_AGAIN);
+}
+
+static json_t *item_json(const struct ctl_options *o, const struct ctl_survey *s,
+                         const struct ctl_item *item) {
+    const struct ctl_topic_row *topic = &ctl_topics[item->topic];
+    json_t *ids = json_array();
+    json_t *commands = json_array();
+    json_t *transactions = json_array();
+    for (size_t i = 0; i < s->count; i++) {
+        if (item->instances.has[i]) {
+            push(&ids, ctl_json_u64(s->at[i].id));
+        }
+    }
+    for (size_t i = 0; i < item->line_count; i++) {
+        push(&commands, line_json(o, &item->lines[i]));
+    }
+    for (size_t i = 0; i < item->change_count; i++) {
+        const struct ctl_transaction tx = transaction_of(o, s, item->changes[i]);
+        push(&transactions, ctl_transaction_json(&tx));
+    }
+    return json_pack("{s:s,s:s,s:o,s:o,s:s,s:s,s:o,s:o,s:s}", "id", topic->id, "severity",
+                     level_names[topic->level], "instances", ids, "detail",
+                     ctl_json_text(item->detail), "consequence", topic->consequence, "action",
+                     item->action, "commands", commands, "transactions", transactions, "page",
+                     topic->page);
+}
+
+static json_t *instances_json(const struct ctl_survey *s) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o}", "instance_id",
+                              ctl_json_u64(node->id), "version_id", ctl_json_u64(node->version_id),
+                              "wallet", ctl_json_wallet(node->wallet.bytes), "url", node->url,
+                              "state", state_of(node), "release", ctl_json_text(node->release),
+                              "reason", ctl_json_text(node->reason)));
+    }
+    return list;
+}
+
+/* Returns NULL for an empty message. */
+static json_t *error_json(const char *message) {
+    if (message[0] == '\0') {
+        return NULL;
+    }
+    return json_pack("{s:s,s:s,s:i,s:b}", "code", "FAILED_PRECONDITION", "message", message,
+                     "retry_after_ms", 0, "maybe_executed", 0);
+}
+
+/* ---- Both ---- */
+
+static enum ctl_exit conclude(enum ctl_exit code, const char *failure) {
+    code = ctl_finish(code); /* The message comes after the output. */
+    if (failure[0] == '\0') {
+        return code;
+    }
+    ctl_complain("%s", failure);
+    return CTL_OTHER;
+}
+
+static bool is_at(const struct ctl_survey *s, const struct ctl_item *item, unsigned level) {
+    return ctl_topics[item->topic].level == level && !s->ignores[item->topic];
+}
+
+static json_t *items_json(const struct ctl_options *o, const struct ctl_survey *s,
+                          const struct ctl_report *r, unsigned first_level, unsigned last_level) {
+    json_t *list = json_array();
+    for (unsigned level = first_level; level <= last_level; level++) {
+        for (size_t i = 0; i < r->count; i++) {
+            if (is_at(s, &r->at[i], level)) {
+                push(&list, item_json(o, s, &r->at[i]));
+            }
+        }
+    }
+    return list;
+}
+
+enum ctl_exit ctl_show_report(const struct ctl_options *o, const struct ctl_survey *s,
+                              const struct ctl_report *r) {
+    char failure[CTL_LINE_BYTES] = "";
+    for (size_t i = 0; i < r->count; i++) {
+        if (is_at(s, &r->at[i], CTL_CRITICAL) || is_at(s, &r->at[i], CTL_WARNING)) {
+            ctl_append(failure, sizeof(failure), "%s%s", failure[0] == '\0' ? "problems: " : ", ",
+                       ctl_topics[r->at[i].topic].id);
+        }
+    }
+    if (o->json) {
+        return conclude(
+            ctl_json_print(json_pack("{s:o,s:o,s:o,s:o,s:o*}", "problems",
+                                     items_json(o, s, r, CTL_CRITICAL, CTL_WARNING), "advice",
+                                     items_json(o, s, r, CTL_ADVICE, CTL_ADVICE), "not_checked",
+                                     items_json(o, s, r, CTL_UNCHECKED, CTL_UNCHECKED), "instances",
+                                     instances_json(s), "error", error_json(failure))),
+            failure);
+    }
+    print_instances(s);
+    for (unsigned level = CTL_CRITICAL; level <= CTL_UNCHECKED; level++) {
+        /* Advice would bury a problem. */
+        for (size_t i = 0; i < r->count && (level != CTL_ADVICE || failure[0] == '\0'); i++) {
+            if (is_at(s, &r->at[i], level)) {
+                print_item(o, s, &r->at[i], level_names[level]);
+            }
+        }
+    }
+    printf("%s", failure[0] == '\0' ? "No problem was found.\n" : "");
+    return conclude(CTL_DONE, failure);
+}
+
+static enum ctl_exit write_batch(const struct ctl_options *o, const struct ctl_survey *s,
+                                 const struct ctl_item *step) {
+    struct ctl_transaction *txs = calloc(CTL_CHANGE_COUNT_MAX, sizeof(*txs));
+    if (txs == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    for (size_t i = 0; i < step->change_count; i++) {
+        txs[i] = transaction_of(o, s, step->changes[i]);
+    }
+    const enum ctl_exit code = ctl_transactions_write(o, txs, step->change_count);
+    free(txs);
+    return code;
+}
+
+enum ctl_exit ctl_show_step(const struct ctl_options *o, const struct ctl_survey *s,
+                            const struct ctl_item *step) {
+    const char *failure = step->topic == TOPIC_REFUSED ? step->detail : "";
+    const enum ctl_exit code = write_batch(o, s, step);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (o->json) {
+        return conclude(
+            ctl_json_print(json_pack("{s:o,s:o,s:o*}", "step", item_json(o, s, step), "instances",
+                                     instances_json(s), "error", error_json(failure))),
+            failure);
+    }
+    print_instances(s);
+    print_item(o, s, step, "step");
+    return conclude(CTL_DONE, failure);
+}

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Queries over a survey (survey.h). */
+#include "novakmsctl/commands/doctor/survey.h"
+
+void ctl_set_add(struct ctl_set *set, size_t idx) {
+    set->count += set->has[idx] ? 0 : 1;
+    set->has[idx] = true;
+}
+
+struct ctl_set ctl_set_without(struct ctl_set set, struct ctl_set other) {
+    struct ctl_set rest = { 0 };
+    for (size_t i = 0; i < CTL_INSTANCE_COUNT_MAX; i++) {
+        if (set.has[i] && !other.has[i]) {
+            ctl_set_add(&rest, i);
+        }
+    }
+    return rest;
+}
+
+size_t ctl_set_first(const struct ctl_set *set) {
+    size_t idx = 0;
+    ASSERT(set->count > 0);
+    while (!set->has[idx]) {
+        idx++;
+    }
+    return idx;
+}
+
+bool ctl_instance_is(const struct ctl_instance *instance, unsigned all, unsigned none) {
+    return (instance->traits & (all | none)) == all;
+}
+
+struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], all, none)) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+struct ctl_set ctl_failing(const struct ctl_survey *s, enum ctl_topic topic) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->at[i].verdicts[topic] == CTL_FAILS) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+struct ctl_set ctl_of_version(const struct ctl_survey *s, uint64_t version_id, unsigned all) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->at[i].version_id == version_id && ctl_instance_is(&s->at[i], all, 0)) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+uint64_t ctl_main_version(const struct ctl_survey *s, unsigned all, unsigned none) {
+    const struct ctl_set chosen = ctl_select(s, all, none);
+    uint64_t best = 0;
+    unsigned most = 1;
+    for (uint64_t id = 1; id <= s->version_count; id++) {
+        const unsigned count =
+            chosen.count - ctl_set_without(chosen, ctl_of_version(s, id, 0)).count;
+        if (count >= most) {
+            best = id;
+            most = count;
+        }
+    }
+    return best;
+}
+
+struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx) {
+    struct ctl_set side = { 0 };
+    size_t queue[CTL_INSTANCE_COUNT_MAX] = { idx };
+    ctl_set_add(&side, idx);
+    for (size_t next = 0; next < side.count; next++) {
+        const size_t from = queue[next];
+        for (size_t i = 0; i < s->count; i++) {
+            if (!side.has[i] && ctl_instance_is(&s->at[i], IS_WORKING, 0) &&
+                (s->at[from].reaches.has[i] || s->at[i].reaches.has[from])) {
+                queue[side.count] = i;
+                ctl_set_add(&side, i);
+            }
+        }
+    }
+    return side;
+}
+
+unsigned ctl_wanted_count(const struct ctl_survey *s) {
+    return s->node_count != 0 ? s->node_count : CTL_NODE_COUNT_DEFAULT;
+}
+
+size_t ctl_find_wallet(const struct ctl_survey *s, struct span wallet) {
+    size_t idx = 0;
+    while (idx < s->count && !span_equal(wallet_span(&s->at[idx].wallet), wallet)) {
+        idx++;
+    }
+    return idx;
+}

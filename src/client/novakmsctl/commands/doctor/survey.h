@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A survey is one observation of a cluster: what the chain lists, what each instance says, and what the operator
+ * has declared. observe.h fills it, and the checks read nothing else. Pure. Any thread. */
+#pragma once
+
+#include "base/auth_facts.h"
+#include "base/status.h"
+#include "base/url.h"
+#include "novakmsctl/commands/doctor/topics.h"
+
+#define CTL_INSTANCE_COUNT_MAX 256
+#define CTL_VERSION_COUNT_MAX 1024
+#define CTL_HASH_TEXT_BYTES 67 /* 0x, 64 digits and NUL. */
+#define CTL_NODE_COUNT_DEFAULT 3u
+
+/* What is known of an instance. A missing trait does not imply its opposite. */
+enum {
+    IS_MEMBER = 1 << 0,  /* It is verified, and its version is not revoked. */
+    IS_REVOKED = 1 << 1, /* Its version is. */
+    IS_RUNNING = 1 << 2, /* It has proved its wallet to this command. */
+    IS_HEARD = 1 << 3,   /* Another node has had contact with it recently. */
+    IS_OPAQUE =
+        1
+        << 4, /* It runs, but its state is unknown: a call failed, or the trust policy ignores it. */
+    IS_TRUSTED =
+        1 << 5, /* It has proved its version's code, or the operator ignores that it has not. */
+    HAS_SECRET = 1 << 6,
+    IS_WORKING = 1 << 7, /* It is a member, and serves keys and data. */
+    IS_STRANDED = 1 << 8,
+    AWAITS_SHARES = 1 << 9,
+    AWAITS_RESTORE = 1 << 10,
+    AWAITS_APPROVAL = 1 << 11,
+    LACKS_MAJORITY = 1 << 12,
+    REQUIRES_APPROVAL = 1 << 13,
+    HAS_PAGES = 1 << 14,       /* Its /status and /metrics were read. */
+    REPORTS_BACKUPS = 1 << 15, /* Its release has the backup metrics. */
+    IS_GONE = 1 << 16,         /* --gone */
+    IS_GIVEN_UP = 1 << 17,     /* --give-up */
+    IS_SAVED = 1 << 18,        /* A recent file node-ID.unproven exists. */
+    IS_LEAVING = 1 << 19,      /* This run has told the operator to shut it down. */
+};
+
+/* Some of a survey's instances, by index. */
+struct ctl_set {
+    bool has[CTL_INSTANCE_COUNT_MAX];
+    unsigned count;
+};
+
+enum ctl_verdict { CTL_NOT_ASKED, CTL_NOT_REPORTED, CTL_PASSES, CTL_FAILS };
+
+struct ctl_instance {
+    uint64_t id;
+    uint64_t version_id;
+    struct wallet wallet;
+    char url
+        [URL_TARGET_BYTES]; /* Safe inside a shell's single quotes. Empty if the registered URL is invalid. */
+    unsigned traits;
+    enum ctl_verdict verdicts[TOPIC_COUNT]; /* Of the checks that need no other instance. */
+
+    /* Untrusted texts, which never go into a command. */
+    char release[32];
+    char reason[STATUS_TEXT_BYTES]; /* Why it does not respond, does not serve, or is degraded. */
+    char awaited
+        [STATUS_TEXT_BYTES]; /* The custodians who have not fetched or, in a recovery, submitted. */
+
+    char secret_hash[CTL_HASH_TEXT_BYTES];
+    uint32_t generation;
+    uint32_t missing_generation; /* 0: none. */
+    uint32_t threshold;          /* 0: no custodians. */
+    uint32_t custodian_count;
+    uint32_t fetched_count;
+    uint32_t given_count;
+
+    /* From its pages. */
+    uint64_t voter_count;     /* 0: it has no voter set. */
+    uint64_t reachable_count; /* Of the other voters. */
+    struct ctl_set reaches;   /* The members from which it replicates. */
+    uint64_t store_bytes_max;
+    uint64_t backup_unix_s;     /* 0: none. */
+    uint64_t permission_unix_s; /* The expiry; 0 if the owner took the backup. */
+};
+
+struct ctl_version {
+    enum auth_version_status status;
+    char measurement[CTL_HASH_TEXT_BYTES];
+};
+
+/* About 600 KiB, so keep it on the heap. */
+struct ctl_survey {
+    uint64_t now_unix_s;
+    bool is_app_active;
+    struct wallet app_owner;
+    bool is_app_owner_key; /* It is known not to be a contract. */
+    size_t version_count;
+    struct ctl_version versions[CTL_VERSION_COUNT_MAX + 1]; /* By id, from 1. */
+    size_t unexamined_count; /* Active instances beyond the newest `count`. */
+    size_t count;
+    struct ctl_instance
+        at[CTL_INSTANCE_COUNT_MAX]; /* By ascending id. Each has a version of `versions`. */
+
+    /* KMSRegistry. The other fields are zero unless it was read. */
+    bool has_contract;
+    bool is_contract_foreign; /* It names another app or registry. */
+    bool is_owner_key;
+    char secret_hash[CTL_HASH_TEXT_BYTES]; /* Empty while it is unset. */
+
+    /* From the operator. */
+    bool is_code_pinned;
+    bool has_saved_files; /* Some file node-*.unproven exists. */
+    bool ignores[TOPIC_COUNT];
+    unsigned node_count; /* --nodes; 0 if it is not given. */
+};
+
+/* Returns true if the instance has all traits of `all`, and none of `none`. */
+bool ctl_instance_is(const struct ctl_instance *instance, unsigned all, unsigned none);
+/* Returns the instances for which ctl_instance_is holds. */
+struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none);
+/* Returns the instances that have failed a check. */
+struct ctl_set ctl_failing(const struct ctl_survey *s, enum ctl_topic topic);
+/* Returns the instances of a version that have all these traits. */
+struct ctl_set ctl_of_version(const struct ctl_survey *s, uint64_t version_id, unsigned all);
+/* Returns the version that most instances with these traits have, the newest of equals; 0 without any. */
+uint64_t ctl_main_version(const struct ctl_survey *s, unsigned all, unsigned none);
+/* Returns the working nodes that exchange data with instance idx, directly or not, and that instance. */
+struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx);
+/* Returns how many nodes the cluster should have. */
+unsigned ctl_wanted_count(const struct ctl_survey *s);
+/* Returns the index of the instance with this wallet, or s->count. */
+size_t ctl_find_wallet(const struct ctl_survey *s, struct span wallet);
+
+void ctl_set_add(struct ctl_set *set, size_t idx);
+struct ctl_set ctl_set_without(struct ctl_set set, struct ctl_set other);
+/* Returns the lowest index of a set that is not empty. */
+size_t ctl_set_first(const struct ctl_set *set);

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands that check a cluster and lead through its procedures: their options, help and examples. */
+#include "base/text.h"
+#include "novakmsctl/commands/doctor/doctor.h"
+#include "novakmsctl/commands/doctor/survey.h"
+#include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/shared_options.h"
+
+static bool is_instance_id(struct span item) {
+    uint64_t id = 0;
+    return bytes_parse_decimal(item, UINT64_MAX, &id).err == E_OK && item.ptr[0] != '0';
+}
+
+static bool is_ignorable(struct span item) {
+    const enum ctl_topic topic = ctl_topic_named(item);
+    return topic >= CTL_TOPIC_IGNORABLE_FIRST && topic < TOPIC_COUNT &&
+           ctl_topics[topic].level != CTL_PROCEDURE;
+}
+
+static bool parse_list(const char *text, void *field, bool (*is_valid)(struct span item)) {
+    struct span left = text_setting(text);
+    struct span item = SPAN_EMPTY;
+    size_t count = 0;
+    for (; text_next(&left, &item); count++) {
+        if (!is_valid(item)) {
+            return false;
+        }
+    }
+    return count > 0 && ctl_append_text(text, field, CTL_DOCTOR_LIST_COUNT_MAX);
+}
+
+static bool parse_instances(const char *text, void *field) {
+    return parse_list(text, field, is_instance_id);
+}
+
+static bool parse_ignored(const char *text, void *field) {
+    return parse_list(text, field, is_ignorable);
+}
+
+static bool parse_node_count(const char *text, void *field) {
+    return cli_parse_count(text, CTL_INSTANCE_COUNT_MAX, field);
+}
+
+static const char *check_upgrade(const struct ctl_options *o) {
+    return ctl_upgrade_version(o) != 0
+               ? NULL
+               : "VERSION must be the number of an enrolled version, such as 2.";
+}
+
+static const struct cli_option options[] = {
+    { "nodes", "N", NULL, 0, parse_node_count, CTL_FIELD(doctor.node_count),
+      "a number from 1 to 256", "How many nodes the cluster should have. Default 3." },
+    { "ignore", "ID[,ID]...", NULL, 0, parse_ignored, CTL_FIELD(doctor.ignore),
+      "ids that doctor prints, except those about the service itself",
+      "Accept these findings, such as backup-old." },
+    { "gone", "N[,N]...", NULL, 0, parse_instances, CTL_FIELD(doctor.gone), "ids of instances",
+      "You have seen on the platform that these instances have exited." },
+    { "give-up", "N[,N]...", NULL, 0, parse_instances, CTL_FIELD(doctor.give_up),
+      "ids of instances",
+      "These instances run, but will never serve again. Their data must be saved first." },
+    { "vulnerable", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.is_vulnerable), "",
+      "The other versions have a flaw: deprecate them early, and revoke them at once." },
+    { "once", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.once), "",
+      "Show the next step, and do not wait. --json implies this." },
+};
+
+/* clang-format off */
+#define CHECK_USES { .name = "rpc-url" }, { .name = "ignore", .combines = true }
+#define PROCEDURE_USES \
+    { .name = "gone", .combines = true }, { .name = "give-up", .combines = true }, \
+    { .name = "once" }, { .name = "safe-file" }
+/* clang-format on */
+
+static const struct ctl_option_use doctor_options[] = { { .name = "nodes" }, CHECK_USES, { 0 } };
+
+static const struct ctl_option_use upgrade_options[] = {
+    { .name = "vulnerable" },
+    { .name = "nodes",
+      .help = "Keep N nodes, and replace one at a time. Default: all new nodes start first." },
+    PROCEDURE_USES,
+    CHECK_USES,
+    { 0 },
+};
+
+static const struct ctl_option_use recover_options[] = {
+    { .name = "nodes" },
+    PROCEDURE_USES,
+    CHECK_USES,
+    { 0 },
+};
+
+static const struct ctl_command commands[] = {
+    {
+        .name = "doctor",
+        .id = CTL_DOCTOR,
+        .operands = "",
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "Check the whole cluster, and say what to do about each problem.",
+        .details = "Needs no key. Exits with 1 if it finds a problem, and with 5 if it cannot read "
+                   "the chain.",
+        .example = "doctor --nodes 5",
+        .options = doctor_options,
+        .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
+        .finds_nodes = true,
+        .ask = ctl_doctor,
+    },
+    {
+        .name = "upgrade",
+        .id = CTL_UPGRADE,
+        .operands = "VERSION",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "Lead through an upgrade or a rollback to an enrolled version.",
+        .details = "Prints each step and its transactions, and waits for it. Sends nothing, and "
+                   "needs no key.",
+        .example = "upgrade 2 --safe-file batch.json",
+        .options = upgrade_options,
+        .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
+        .check = check_upgrade,
+        .finds_nodes = true,
+        .ask = ctl_doctor,
+    },
+    {
+        .name = "recover",
+        .id = CTL_RECOVER,
+        .operands = "",
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "Lead back to service after the loss of a node, the majority or all nodes.",
+        .details = "Prints each step and its transactions, and waits for it. Sends nothing, and "
+                   "needs no key.",
+        .example = "recover --gone 4,5,6",
+        .options = recover_options,
+        .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
+        .finds_nodes = true,
+        .ask = ctl_doctor,
+    },
+};
+
+const struct ctl_group ctl_doctor_group = {
+    .commands = commands,
+    .command_count = sizeof(commands) / sizeof(commands[0]),
+    .options = options,
+    .option_count = sizeof(options) / sizeof(options[0]),
+};

@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An operator who does only what doctor, upgrade and recover print. The tests share one cluster with
+approval on, and each leaves it in service. test_ctl_doctor.c has the table of states."""
+import contextlib
+import dataclasses
+import json
+import re
+import shlex
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from harness import BUILD, DEADLINE_S, ROOT, eventually
+import lifecycle_app as app
+import lifecycle_custodians as custodians
+from devnet_chain import ADMIN
+from lifecycle_history import deploy
+from lifecycle_net import SETTINGS, LightDevnet
+from lifecycle_site import Site, Version
+from lifecycle_upgrade import enroll
+from test_cli import USAGE, run
+
+
+@dataclasses.dataclass
+class Operator:
+    site: Site
+
+    def shell(self, line: str) -> dict[str, Any]:
+        command = self.site.command(["doctor"], None)
+        command["env"]["PATH"] = f"{BUILD}/bin:/usr/bin:/bin"
+        return {**command, "args": ["sh", "-c", "exec " + line]}
+
+    def type(self, line: str, status: int | None = 0) -> str:
+        done = subprocess.run(**self.shell(line), capture_output=True, timeout=DEADLINE_S, check=False)
+        print("$", line, "\n" + done.stdout, done.stderr)
+        assert status in (None, done.returncode)
+        return str(done.stdout)
+
+    def find(self, line: str, topic: str) -> Any:
+        """Waits until this is the command's step, or one of its problems."""
+        def look() -> Any:
+            said = json.loads(self.type(line + " --json", None))
+            found = [said["step"]] if "step" in said else said.get("problems", [])
+            return next((item for item in found if item["id"] == topic), None)
+        return eventually(topic, look, every_s=1)
+
+    def send(self, transactions: list[dict[str, str]]) -> None:
+        chain = self.site.net.chain
+        assert transactions
+        calls = [{"from": ADMIN, "to": tx["to"], "data": tx["data"]} for tx in transactions]
+        chain.confirm([chain.rpc("eth_sendTransaction", call) for call in calls])
+
+    def batch(self) -> Any:
+        return json.loads((self.site.net.dir / "batch.json").read_text())["transactions"]
+
+    @contextlib.contextmanager
+    def follow(self, line: str) -> Iterator[Iterator[str]]:
+        with subprocess.Popen(**self.shell(f"timeout {2 * DEADLINE_S} {line}"),
+                              stdout=subprocess.PIPE) as process:
+            try:
+                assert process.stdout is not None
+                yield iter(process.stdout)
+                assert process.wait() == 0
+            finally:
+                process.terminate()
+
+    def await_health(self) -> None:
+        eventually("no problem", lambda: "No problem" in self.type("novakmsctl doctor", None), every_s=1)
+
+
+def read_until(lines: Iterator[str], pattern: str) -> str:
+    for line in lines:
+        print(line, end="")
+        if re.search(pattern, line):
+            return line.strip()
+    raise AssertionError(f"the command exited without {pattern!r}")
+
+
+def commands(finding: Any) -> list[str]:
+    return [entry["command"] for entry in finding["commands"]]
+
+
+@pytest.fixture(scope="module")
+def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    net = LightDevnet(str(tmp_path_factory.mktemp("doctor")))
+    try:
+        made = Operator(Site(net, Version(1, str(BUILD), (1, 2, 3), True), 3, str(BUILD)))
+        deploy(made.site, SETTINGS)
+        wallet = re.findall("0x[0-9a-fA-F]{40}", made.type("novakmsctl identity new backup.key"))[0]
+        made.site.ctl("permit", wallet, "--ttl", "1d", "--out", "permission", who=made.site.owner)
+        yield made
+    finally:
+        if net.state:
+            net.down()
+
+
+def test_a_healthy_cluster_has_only_advice(operator: Operator) -> None:
+    operator.await_health()
+    said = json.loads(operator.type("novakmsctl doctor --json"))
+    assert {item["id"] for item in said["advice"]} == {"tee-key-optional", "owner-is-key"}
+    assert "checklist" in [item["id"] for item in said["not_checked"]]
+    operator.type("novakmsctl doctor --nodes 4", 1)
+    operator.type("novakmsctl doctor --kms-app-id 77777", 3)
+    ids = [str(node["instance_id"]) for node in said["instances"]]
+    assert "that respond" in operator.type(f"novakmsctl recover --gone {ids[0]}", 1)
+    assert "majority" in operator.type(f"novakmsctl recover --give-up {ids[0]} --give-up {ids[1]}", 1)
+
+
+def test_a_printed_command_keeps_the_options_but_no_api_key(operator: Operator) -> None:
+    state = operator.site.net.state
+    line = "env -u NOVAKMS_REGISTRY novakmsctl recover " + shlex.join([
+        "--registry", state["nova_app_registry"], "--rpc-url", state["rpc_url"] + "/?key=secret",
+        "--anchor-dir", "Bob's anchors"])
+    assert shlex.split(commands(operator.find(line, "done"))[0]) == [
+        "novakmsctl", "doctor", "--registry", state["nova_app_registry"], "--rpc-url", "$RPC_URL",
+        "--anchor-dir", "Bob's anchors"]
+
+
+def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
+    site = operator.site
+    listed = json.loads(operator.type("novakmsctl doctor --json", None))["instances"]
+    old = {str(entry["instance_id"]): node for entry in listed for node in site.nodes
+           if node["url"] == entry["url"]}
+    new = enroll(site)
+    with operator.follow(f"novakmsctl upgrade {new.number} --vulnerable --safe-file batch.json") as out:
+        read_until(out, "deploy 3 instances")
+        site.start(3, new)
+        read_until(out, f"novakmsctl approve {site.measurement(new)}")
+        custodians.approve(site, new)
+        read_until(out, "Deprecate version 1")
+        operator.send(eventually("the batch", operator.batch))
+        while old:
+            ids = re.findall(r"\d+", read_until(out, rf"step: stop .*\b({'|'.join(old)})\b"))
+            assert len(ids) < 3
+            batch = eventually("the batch", operator.batch)
+            site.kill([old.pop(number) for number in ids])
+            app.lock(site)  # Needs the majority.
+            operator.send(batch)
+        read_until(out, "Revoke version 1")
+        site.version = new
+        custodians.fetch_all(site)
+        operator.send(eventually("the batch", operator.batch))
+        read_until(out, "novakmsctl rotate")
+    assert operator.batch() == []
+    assert "REVOKED" in operator.type("novakmsctl upgrade 1", 1)
+    operator.await_health()
+
+
+def test_three_commands_lead_through_a_total_loss(operator: Operator) -> None:
+    site = operator.site
+    app.as_app(site, "put", "kept", "value", "--durability", "quorum")
+    operator.type("novakmsctl backup kms.backup --identity backup.key --permission permission")
+    operator.find("novakmsctl doctor", "backup-permission")
+    site.kill(site.nodes[1:])
+    assert operator.find("novakmsctl doctor", "majority-lost")["transactions"] == []
+    site.kill(site.nodes)
+
+    said = operator.type("novakmsctl recover --safe-file batch.json", 1)
+    assert "cast send" not in said
+    with operator.follow(read_until(iter(said.splitlines()), "^    novakmsctl recover .*--gone")) as out:
+        read_until(out, f"deploy 3 instances of version {site.version.number}")
+        site.start(3)
+        read_until(out, "novakmsctl recovery give")
+        custodians.await_collector(site)
+        custodians.give_threshold(site, site.shares[0])
+        site.ctl(*read_until(out, "novakmsctl restore").split()[1:], "--yes", who=site.owner)
+        read_until(out, "Stop instance")
+        operator.send(eventually("the batch", operator.batch))
+        read_until(out, "step: done")
+    app.as_app(site, "get", "kept", "--consistent")
+
+
+def test_revoked_nodes_are_given_up_only_with_their_data_saved(operator: Operator) -> None:
+    site = operator.site
+    site.revoke(site.version)
+    site.await_health("not a member")
+    problem = operator.find("novakmsctl doctor", "version-revoked")
+    *saves, give_up = commands(problem)
+    for save in saves:
+        assert "last copy of some data" in operator.type(give_up, 1)
+        operator.type(save)
+    assert len(operator.find(give_up, "stop")["transactions"]) == 3
+    operator.send(problem["transactions"])  # Undoes the revocation instead.
+    operator.find("novakmsctl doctor", "version-deprecated")
+
+
+@pytest.mark.parametrize("line, named", [
+    ("upgrade 0.3.0", "VERSION"), ("recover --gone 1,x", "--gone"), ("recover --give-up ,", "--give-up"),
+    ("doctor --ignore majority-lost", "--ignore"), ("doctor --ignore typo", "--ignore"),
+    ("doctor", "--cluster")])
+def test_bad_input_is_refused(line: str, named: str) -> None:
+    done = run(*line.split())
+    assert done.returncode == USAGE and named in done.stderr.decode()
+
+
+def test_each_id_is_in_the_manual_and_names_a_page() -> None:
+    folder = ROOT / "src/client/novakmsctl/commands/doctor"
+    rows = re.findall(r'X\(\w+, "(.*?)", \w+, "(.*?)"', (folder / "topics.h").read_text())
+    assert len(dict(rows)) == len(rows) > 0
+    for topic, page in rows:
+        assert topic in (folder / "manual.in").read_text()
+        assert (ROOT / f"docs/operators/{page}.md").exists()

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What doctor, upgrade and recover say about a cluster, and which transactions they print or withhold. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "novakmsctl/commands/doctor/checks.h"
+#include "novakmsctl/commands/doctor/guard.h"
+#include "novakmsctl/commands/doctor/responses.h"
+#include "test.h"
+
+#define NOW_S 1800000000u
+#define WORKING (IS_RUNNING | IS_TRUSTED | HAS_SECRET | IS_WORKING | HAS_PAGES | REPORTS_BACKUPS)
+
+static struct ctl_survey survey;
+static struct ctl_report report;
+
+/* An instance is written as its version and some of these letters. Without a capital, it is silent. */
+static const unsigned letters[128] = {
+    ['W'] = WORKING,
+    ['X'] = WORKING, /* Exchanges data only with other X. */
+    ['S'] = IS_RUNNING | IS_TRUSTED | HAS_SECRET | IS_STRANDED,
+    ['C'] = IS_RUNNING | IS_TRUSTED | AWAITS_SHARES | REQUIRES_APPROVAL,
+    ['H'] = IS_RUNNING | IS_TRUSTED | HAS_SECRET | AWAITS_RESTORE,
+    ['A'] = IS_RUNNING | IS_TRUSTED | AWAITS_APPROVAL,
+    ['J'] = IS_RUNNING | IS_TRUSTED, /* Joining. */
+    ['O'] = IS_RUNNING | IS_OPAQUE,
+    ['k'] = HAS_SECRET,
+    ['m'] = LACKS_MAJORITY,
+    ['h'] = IS_HEARD,
+    ['g'] = IS_GONE,
+    ['u'] = IS_GIVEN_UP,
+    ['s'] = IS_SAVED,
+    ['l'] = IS_LEAVING,
+};
+
+static void add_instance(uint64_t version_id) {
+    struct ctl_instance *node = &survey.at[survey.count++];
+    node->id = survey.count;
+    node->wallet.bytes[WALLET_BYTES - 1] = (uint8_t)survey.count;
+    node->version_id = version_id;
+    node->traits =
+        survey.versions[version_id].status == AUTH_VERSION_REVOKED ? IS_REVOKED : IS_MEMBER;
+    node->threshold = 2;
+    node->custodian_count = node->fetched_count = 3;
+    node->backup_unix_s = NOW_S - 3600;
+    node->permission_unix_s = NOW_S + 7 * 86400;
+}
+
+/* Versions are Enrolled, Deprecated or Revoked. */
+static void build(const char *versions, const char *instances) {
+    char sides[16] = "";
+    memset(&survey, 0, sizeof(survey));
+    report.count = 0;
+    survey.now_unix_s = NOW_S;
+    survey.is_app_active = survey.has_contract = true;
+    for (const char *c = versions; *c != '\0'; c++) {
+        survey.versions[++survey.version_count].status = *c == 'E'   ? AUTH_VERSION_ENROLLED
+                                                         : *c == 'D' ? AUTH_VERSION_DEPRECATED
+                                                                     : AUTH_VERSION_REVOKED;
+    }
+    for (const char *c = instances; *c != '\0'; c++) {
+        if (*c >= '1' && *c <= '9') {
+            sides[survey.count] = c[1];
+            add_instance((uint64_t)(*c - '0'));
+        }
+        survey.at[survey.count - 1].traits |= letters[(unsigned char)*c];
+    }
+    for (size_t i = 0; i < survey.count; i++) {
+        for (size_t k = 0; k < survey.count; k++) {
+            if (i != k && sides[i] == sides[k] && ctl_instance_is(&survey.at[i], IS_WORKING, 0)) {
+                ctl_set_add(&survey.at[i].reaches, k);
+            }
+        }
+        survey.at[i].reachable_count = survey.at[i].reaches.count;
+        survey.at[i].voter_count =
+            survey.at[i].reaches.count + 1 + ctl_select(&survey, IS_LEAVING, IS_RUNNING).count;
+    }
+}
+
+/* Defines a change to a row's survey, which is applied for each node. */
+#define CHANGE(name, statement)                \
+    static void name(struct ctl_instance *n) { \
+        (void)n;                               \
+        statement;                             \
+    }
+/* clang-format off */
+CHANGE(inactive, survey.is_app_active = false)
+CHANGE(overfull, survey.unexamined_count = 1)
+CHANGE(foreign, survey.is_contract_foreign = true)
+CHANGE(other_hash, survey.secret_hash[0] = 'x')
+CHANGE(rolling, survey.node_count = 3)
+CHANGE(no_backup, n->backup_unix_s = 0)
+CHANGE(old_backup, n->backup_unix_s--)
+CHANGE(accepted, old_backup(n); survey.ignores[TOPIC_BACKUP_OLD] = true)
+CHANGE(expiring, n->permission_unix_s--)
+CHANGE(two_shares, n->fetched_count = 2)
+CHANGE(one_share, n->fetched_count = 1)
+CHANGE(no_custodians, n->threshold = 0)
+CHANGE(missing, n->missing_generation = 1)
+CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0)
+CHANGE(unequal, n->store_bytes_max = 1000 * n->id)
+CHANGE(three_voters, n->voter_count = 3)
+CHANGE(no_voters, n->voter_count = 0)
+CHANGE(no_pages, n->traits &= ~(unsigned)HAS_PAGES; n->verdicts[TOPIC_NO_PAGES] = CTL_FAILS)
+CHANGE(stale, n->verdicts[TOPIC_CHAIN_STALE] = CTL_FAILS)
+CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
+CHANGE(former, n->verdicts[TOPIC_FORMER_SECRET] = CTL_FAILS)
+CHANGE(rotating, n->verdicts[TOPIC_ROTATION] = CTL_FAILS)
+CHANGE(takeover, n->verdicts[TOPIC_TAKEOVER] = CTL_FAILS)
+CHANGE(forged, survey.at[3].verdicts[TOPIC_ATTESTATION_FAILED] = CTL_FAILS)
+CHANGE(disowned, n->traits |= IS_TRUSTED)
+
+#define SIX "1W 1W 1W 2W 2W 2W"
+/* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
+ * command, and the transactions. */
+static struct row {
+    enum { DOCTOR, TO_1, TO_2, FIX_2, RECOVER } command;
+    const char *versions;
+    const char *instances;
+    void (*change)(struct ctl_instance *n);
+    const char *want;
+} rows[] = {
+    { DOCTOR, "E", "1W 1W 1W", NULL, "" },
+    { DOCTOR, "E", "1W 1W 1", NULL, "instance-unreachable too-few-nodes" },
+    { DOCTOR, "E", "1Wm 1 1", NULL, "majority-lost instance-unreachable too-few-nodes" },
+    { DOCTOR, "E", "1W 1W 1Xm", NULL, "partition" },
+    { DOCTOR, "DE", "1X 1X 2W 2W 2W", NULL, "two-clusters versions-differ" },
+    { DOCTOR, "RE", "1S 2W 2W 2W", NULL, "instance-excluded" },
+    { DOCTOR, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval" },
+    { DOCTOR, "EE", "2W 2W 2W", NULL, "version-unused" },
+    { DOCTOR, "D", "1W 1W 1W", NULL, "version-deprecated" },
+    { DOCTOR, "E", "1S 1S 1S", inactive, "app-inactive" },
+    { DOCTOR, "E", "1W 1W 1W", foreign, "contract-mismatch" },
+    { DOCTOR, "E", "1W 1W 1W", other_hash, "secret-changed" },
+    { DOCTOR, "E", "1W 1W 1W", no_backup, "no-backup" },
+    { DOCTOR, "E", "1W 1W 1W", old_backup, "backup-old" },
+    { DOCTOR, "E", "1W 1W 1W", expiring, "backup-permission" },
+    { DOCTOR, "E", "1W 1W 1W", two_shares, "share-not-fetched" },
+    { DOCTOR, "E", "1W 1W 1W", one_share, "too-few-shares" },
+    { DOCTOR, "E", "1W 1W 1W", no_custodians, "no-custodians" },
+    { DOCTOR, "E", "1W 1W 1W", unequal, "memory-differs" },
+    { DOCTOR, "E", "1W 1W 1W", stale, "chain-stale" },
+    { DOCTOR, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
+    { DOCTOR, "E", "1W 1W 1W 1W", three_voters, "voters-unsettled" },
+    { DOCTOR, "E", "1W 1W 1W 1W", forged, "attestation-failed" },
+
+    /* Silence is not death. */
+    { RECOVER, "E", "1W 1W 1", NULL, "instance-unreachable --gone" },
+    { RECOVER, "E", "1W 1W 1gh", NULL, "wait" },
+    { RECOVER, "E", "1W 1W 1Wg", NULL, "refused" },
+    { RECOVER, "E", "1W 1W 1g 1", NULL, "instance-unreachable stop:3" },
+    { RECOVER, "E", "1W 1W 1g", takeover, "takeover recovery" },
+    { RECOVER, "E", "1Wm 1 1", NULL, "majority-lost backup --gone" },
+    { RECOVER, "E", "1Wm 1g 1g", NULL, "majority-lost backup stop:2 stop:3" },
+    { RECOVER, "E", "1W 1W 1W", NULL, "done doctor" },
+    { RECOVER, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
+    /* A total loss. */
+    { RECOVER, "E", "", NULL, "no-node-responds" },
+    { RECOVER, "E", "1g 1", NULL, "no-node-responds --gone" },
+    { RECOVER, "E", "1g 1g", NULL, "no-node-responds" },
+    { RECOVER, "E", "1 1C 1C 1C", NULL, "awaiting-shares --gone" },
+    { RECOVER, "E", "1g 1C 1C 1C", NULL, "awaiting-shares recovery" },
+    { RECOVER, "E", "1g 1C 1C 1C", overfull, "too-many-instances stop:1" },
+    { RECOVER, "EE", "1g 2C", NULL, "awaiting-shares" },
+    { RECOVER, "EE", "1g 2C 2C 2C", NULL, "awaiting-shares stop:1" },
+    { RECOVER, "E", "1g 1H 1H", missing, "generation-missing recovery" },
+    { RECOVER, "E", "1 1H 1H", NULL, "awaiting-restore --gone" },
+    { RECOVER, "E", "1g 1H 1H", NULL, "awaiting-restore restore" },
+    { RECOVER, "E", "1Jk 1H 1H", NULL, "no-node-serves recovery" },
+    { RECOVER, "RE", "1O 2H 2H", NULL, "no-node-serves recovery" },
+    { RECOVER, "RE", "1O 2H 2H", disowned, "awaiting-restore restore" },
+    { RECOVER, "E", "1W 1H 1H", NULL, "node-out-of-service recovery" },
+    /* Stranded nodes, and two clusters. */
+    { RECOVER, "E", "1S 1C 1C 1C", NULL, "nodes-stranded backup --give-up" },
+    { RECOVER, "RE", "1S 2C", NULL, "version-revoked backup --give-up deprecate:1" },
+    { RECOVER, "RE", "1S 2H", NULL, "version-revoked backup --give-up" },
+    { RECOVER, "RE", "1S 2", NULL, "version-revoked backup --give-up" },
+    { RECOVER, "R", "1Sus 1Su", NULL, "refused backup" },
+    { RECOVER, "R", "1Sus 1Sus", NULL, "stop stop:1 stop:2" },
+    { RECOVER, "R", "1Sus 1Sus", one_share, "refused" },
+    { RECOVER, "R", "1Sus 1Sus", no_custodians, "refused" },
+    { RECOVER, "R", "1Sus 1Sus", former, "refused" },
+    { RECOVER, "E", "1W 1W 1Ju", former, "refused" },
+    { RECOVER, "E", "1W 1W 1us", NULL, "refused" },
+    { RECOVER, "E", "1Wus 1Wus 1W", NULL, "refused" },
+    { RECOVER, "E", "1Wus 1Wus 1Wus", NULL, "refused" },
+    { RECOVER, "E", "1Wus 1Wus 1Xm", NULL, "refused" },
+    { RECOVER, "DE", "1Xu 2W 2W", NULL, "refused backup" },
+    { RECOVER, "DE", "1Xus 1Xus 2W 2W", NULL, "stop stop:1 stop:2" },
+
+    { TO_2, "E", "1W 1W 1W", NULL, "enroll" },
+    { TO_2, "EE", "1W 1W 1W", old_backup, "backup-old backup" },
+    { TO_2, "EE", "1W 1W 1W", accepted, "deploy anchor" },
+    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate" },
+    { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve" },
+    { TO_2, "EE", "1W 1W 1W 2J", NULL, "join" },
+    { TO_2, "EE", "1W 1W 1W 2W", NULL, "deploy" },
+    { TO_2, "EE", "1W 1W 1W 2W", rolling, "stop stop:1" },
+    { TO_2, "EE", "1W 1W 2W", rolling, "deploy" },
+    { TO_2, "EE", "1W 1W " SIX, NULL, "deploy" },
+    { TO_2, "EE", SIX, NULL, "stop stop:1 stop:2" },
+    { TO_2, "EE", SIX, no_voters, "stop stop:1" },
+    { TO_2, "EE", SIX, three_voters, "wait" },
+    { TO_2, "EE", SIX, no_pages, "wait" },
+    { TO_2, "EE", SIX, lagging, "wait" },
+    { TO_2, "EE", SIX, former, "former-secret status" },
+    { TO_2, "EE", SIX, forged, "attestation-failed verify" },
+    { TO_2, "EE", SIX, one_share, "too-few-shares recovery" },
+    { TO_2, "EE", "1W 2W 2W 2W", behind, "wait" },
+    { TO_2, "EE", "1lh 1Wl 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },
+    { TO_2, "EE", "1lh 1Wl 1W 2W 2W 2", NULL, "instance-unreachable --gone" },
+    { TO_2, "EE", "1 2W 2W 2W", NULL, "instance-unreachable --gone" },
+    { TO_2, "EE", "1O 2W 2W 2W", NULL, "wait" },
+    { TO_2, "EE", "1S 2W 2W 2W", NULL, "wait backup --give-up" },
+    { TO_2, "EE", "2W 2W 2W", NULL, "revoke recovery anchor revoke:1" },
+    { TO_2, "RE", "2W 2W 2W", NULL, "done doctor" },
+    /* A rollback. */
+    { TO_1, "EE", "1W 1W 1W 2J 2W", NULL, "stop stop:4 stop:5" },
+    { TO_1, "EE", "1W 1W 1W", NULL, "revoke recovery anchor revoke:2" },
+    { TO_1, "RE", "2W 2W 2W", NULL, "refused" },
+    { TO_1, "DE", "2W 2W 2W", NULL, "refused" },
+    { TO_1, "DE", "1W 1W 1W", NULL, "refused" },
+    /* A vulnerable version. */
+    { FIX_2, "EE", "1W 1W 1W 2J", NULL, "join" },
+    { FIX_2, "EER", "1W 1W 1W 2W", NULL, "deprecate anchor deprecate:1" },
+    { FIX_2, "DE", "1W 2W 2W 2W", NULL, "stop stop:1" },
+    { FIX_2, "DE", "2W 2W 2W", NULL, "revoke recovery anchor revoke:1" },
+    { FIX_2, "RE", "2W 2W 2W", NULL, "done rotate" },
+};
+/* clang-format on */
+#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
+
+static void describe_step(char found[static CTL_LINE_BYTES]) {
+    static const char *const kinds[] = { "stop", "deprecate", "revoke" };
+    const struct ctl_item *step = &report.at[0];
+    assert_true(report.count > 0 && step->action[0] != '\0');
+    ctl_append(found, CTL_LINE_BYTES, " %s", ctl_topics[step->topic].id);
+    for (size_t i = 0; i < step->line_count; i++) {
+        const char *words = step->lines[i].words;
+        ctl_append(found, CTL_LINE_BYTES, " %.*s", (int)strcspn(words, " "), words);
+    }
+    for (size_t i = 0; i < step->change_count; i++) {
+        ctl_append(found, CTL_LINE_BYTES, " %s:%" PRIu64, kinds[step->changes[i].kind],
+                   step->changes[i].id);
+    }
+}
+
+static void describe_findings(char found[static CTL_LINE_BYTES]) {
+    for (size_t i = 0; i < report.count; i++) {
+        const struct ctl_topic_row *topic = &ctl_topics[report.at[i].topic];
+        if (topic->level != CTL_UNCHECKED) {
+            assert_true(topic->consequence[0] != '\0' && report.at[i].action[0] != '\0');
+            ctl_append(found, CTL_LINE_BYTES, " %s", topic->id);
+        }
+    }
+}
+
+static void test_row(void **state) {
+    const struct row *row = *state;
+    char found[CTL_LINE_BYTES] = "";
+    build(row->versions, row->instances);
+    for (size_t i = 0; row->change != NULL && i < survey.count; i++) {
+        row->change(&survey.at[i]);
+    }
+    if (row->command == DOCTOR) {
+        ctl_check_all(&survey, &report);
+        describe_findings(found);
+    } else if (row->command == RECOVER) {
+        ctl_plan_recovery(&survey, &report);
+        describe_step(found);
+    } else {
+        ctl_plan_upgrade(&survey, &report, row->command == TO_1 ? 1 : 2, row->command == FIX_2);
+        describe_step(found);
+    }
+    assert_string_equal(found + 1, row->want);
+}
+
+static void test_a_version_that_may_run_is_not_withdrawn(void **state) {
+    (void)state;
+    build("EE", "1 2W");
+    assert_false(
+        ctl_offer_version(report.at, &survey, (struct ctl_change){ CTL_REVOKE_VERSION, 1 }));
+    assert_false(
+        ctl_offer_version(report.at, &survey, (struct ctl_change){ CTL_REVOKE_VERSION, 2 }));
+    assert_false(
+        ctl_offer_version(report.at, &survey, (struct ctl_change){ CTL_DEPRECATE_VERSION, 2 }));
+}
+
+#define OLD_PAGE                                                                 \
+    "{\"node\":{\"tee_wallet\":\"0x0000000000000000000000000000000000000001\"}," \
+    "\"cluster\":{\"seats\":2,\"reachable\":0,\"members\":[7,{\"wallet\":\"x\"}]}}"
+#define METRICS "#\nnova_kms_serving 1\nnova_kms_store_limit_bytes 1000\n"
+
+static void test_a_metric_passes_only_if_it_is_reported(void **state) {
+    static const struct {
+        const char *metrics;
+        enum ctl_verdict want;
+    } cases[] = {
+        { METRICS "nova_kms_store_bytes 800\n", CTL_PASSES },
+        { METRICS "nova_kms_store_bytes 801.5\n", CTL_FAILS },
+        { METRICS "nova_kms_store_bytes 80", CTL_NOT_REPORTED },
+        { METRICS "nova_kms_store_bytes 18446744073709551615\n", CTL_NOT_REPORTED },
+        { METRICS "# HELP nova_kms_store_bytes 1\n", CTL_NOT_REPORTED },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        build("E", "1J");
+        ctl_note_pages(&survey, 0, SPAN_LIT(OLD_PAGE), span_str(cases[i].metrics));
+        assert_int_equal(survey.at[0].verdicts[TOPIC_STORE_FILLING], cases[i].want);
+        assert_int_equal(survey.at[0].verdicts[TOPIC_CHAIN_STALE], CTL_NOT_REPORTED);
+        assert_true(ctl_instance_is(&survey.at[0], HAS_PAGES | LACKS_MAJORITY, REPORTS_BACKUPS));
+    }
+}
+
+static void test_foreign_and_broken_pages_count_as_none(void **state) {
+    (void)state;
+    build("E", "1J 1J 1J 1J");
+    ctl_note_pages(&survey, 0, SPAN_LIT(OLD_PAGE), SPAN_EMPTY);
+    ctl_note_pages(&survey, 1, SPAN_LIT(OLD_PAGE), SPAN_LIT(METRICS));
+    ctl_note_pages(&survey, 2, SPAN_LIT("<html>"), SPAN_LIT(METRICS));
+    ctl_note_pages(&survey, 3, SPAN_EMPTY, SPAN_EMPTY);
+    assert_int_equal(ctl_failing(&survey, TOPIC_NO_PAGES).count, 4);
+}
+
+int main(void) {
+    struct CMUnitTest tests[3 + ROW_COUNT] = {
+        cmocka_unit_test(test_a_version_that_may_run_is_not_withdrawn),
+        cmocka_unit_test(test_a_metric_passes_only_if_it_is_reported),
+        cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
+    };
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        tests[3 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
