@@ -15,7 +15,9 @@ static void insert(struct registry_members *list, const struct auth_instance *in
             return;
         }
         list->count--;
-        memmove(&list->at[0], &list->at[1], list->count * sizeof(*instance));
+        for (size_t i = 0; i < list->count; i++) {
+            list->at[i] = list->at[i + 1];
+        }
     }
     size_t idx = list->count++;
     for (; idx > 0 && list->at[idx - 1].id > instance->id; idx--) {
