@@ -117,6 +117,12 @@ def test_a_cut_off_node_gives_no_backup(cluster: Cluster, tmp_path: pathlib.Path
     def all_know() -> bool:
         return all(backup_date(cluster, n) == after["unix_ms"] // 1000 for n in cluster.numbers)
     eventually("every node has the date of the backup", all_know, every_s=0.1)
+    node = cluster.node(2)
+    logged = subprocess.run(
+        [program("novakmsctl"), "--server", node["listen"], "--server-wallet", node["wallet"],
+         "--identity", str(tmp_path / "owner.key"), "--json", "audit", "--kind", "backup"],
+        capture_output=True, text=True, timeout=120, check=False, env=plain_environment())
+    assert logged.stdout.count('"backup.taken"') == 3, logged  # Refused attempts are not logged.
     cluster.await_voters()
     cluster.kill(3)
     cluster.start(3)

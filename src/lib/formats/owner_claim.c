@@ -8,28 +8,6 @@
 #include "base/hex.h"
 #include "base/secret.h"
 
-#define DETAILS_BYTES 224
-
-static const struct operation {
-    const char *word;
-    unsigned scope;
-    size_t name_count_max;
-} operations[] = {
-    [OWNER_SET_SECRETS] = { "SetSecrets", PERMISSION_SECRETS, OWNER_NAME_COUNT_MAX },
-    [OWNER_DELETE_SECRETS] = { "DeleteSecrets", PERMISSION_SECRETS, OWNER_NAME_COUNT_MAX },
-    [OWNER_LIST_SECRETS] = { "ListSecrets", PERMISSION_SECRETS, 0 },
-    [OWNER_CREATE_KEY] = { "CreateKey", PERMISSION_KEYS, 1 },
-    [OWNER_SHOW_KEY] = { "ShowKey", PERMISSION_KEYS, 1 },
-    [OWNER_LIST_KEYS] = { "ListKeys", PERMISSION_KEYS, 0 },
-    [OWNER_DISABLE_KEY] = { "DisableKey", PERMISSION_KEYS, 1 },
-    [OWNER_ENABLE_KEY] = { "EnableKey", 0, 1 },
-    [OWNER_READ_AUDIT] = { "ReadAudit", PERMISSION_AUDIT, 0 },
-};
-
-unsigned owner_claim_scope(enum owner_operation operation) {
-    return operations[operation].scope;
-}
-
 /* Cuts the next name off a list. Returns false if it was the last. */
 static bool cut_name(struct span *list, struct span *name) {
     const uint8_t *comma = list->len == 0 ? NULL : memchr(list->ptr, ',', list->len);
@@ -73,8 +51,7 @@ static RC check_names(struct span names, size_t count_max, struct status *why) {
     return OK;
 }
 
-static RC write_key_details(const struct owner_claim *claim, char out[static DETAILS_BYTES],
-                            struct status *why) {
+static RC write_key_details(const struct owner_claim *claim, char *out, struct status *why) {
     char hex[HEX_TEXT_BYTES(NAMED_KEY_PUBLIC_BYTES_MAX)];
     char generation[sizeof(":generation=4294967295")] = "";
     if (!named_key_is_type(claim->type)) {
@@ -87,49 +64,52 @@ static RC write_key_details(const struct owner_claim *claim, char out[static DET
     if (claim->has_generation) {
         (void)snprintf(generation, sizeof(generation), ":generation=%" PRIu32, claim->generation);
     }
-    (void)snprintf(out, DETAILS_BYTES, ":type=%s:public=%s%s%s%s",
+    (void)snprintf(out, OWNER_DETAILS_BYTES, ":type=%s:public=%s%s%s%s",
                    named_key_type_name((enum named_key_type)claim->type),
                    claim->is_public ? "yes" : "no", generation,
                    hex[0] == '\0' ? "" : ":expected=", hex);
     return OK;
 }
 
-/* Writes what a text says between the names and the dates. */
-static RC write_details(const struct owner_claim *claim, char out[static DETAILS_BYTES],
-                        struct status *why) {
+static RC write_values(const struct owner_claim *claim, char *out, struct status *why) {
     char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
-    out[0] = '\0';
-    switch (claim->operation) {
-    case OWNER_SET_SECRETS:
-        if (claim->values_hash.len != SHA256_BYTES) {
-            return FAIL(why, INVALID, "values_hash: must have %d bytes", SHA256_BYTES);
-        }
-        hex_encode(claim->values_hash, hex);
-        (void)snprintf(out, DETAILS_BYTES, ":values=%s", hex);
-        break;
-    case OWNER_CREATE_KEY:
-        return write_key_details(claim, out, why);
-    case OWNER_DISABLE_KEY:
-        (void)snprintf(out, DETAILS_BYTES, ":through-version=%" PRIu32, claim->version);
-        break;
-    case OWNER_ENABLE_KEY:
-        (void)snprintf(out, DETAILS_BYTES, ":from-version=%" PRIu32, claim->version);
-        break;
-    case OWNER_DELETE_SECRETS:
-    case OWNER_LIST_SECRETS:
-    case OWNER_SHOW_KEY:
-    case OWNER_LIST_KEYS:
-    case OWNER_READ_AUDIT:
-        break;
+    if (claim->values_hash.len != SHA256_BYTES) {
+        return FAIL(why, INVALID, "values_hash: must have %d bytes", SHA256_BYTES);
     }
+    hex_encode(claim->values_hash, hex);
+    (void)snprintf(out, OWNER_DETAILS_BYTES, ":values=%s", hex);
     return OK;
 }
 
+static RC write_through(const struct owner_claim *claim, char *out, struct status *why) {
+    (void)why;
+    (void)snprintf(out, OWNER_DETAILS_BYTES, ":through-version=%" PRIu32, claim->version);
+    return OK;
+}
+
+static RC write_from(const struct owner_claim *claim, char *out, struct status *why) {
+    (void)why;
+    (void)snprintf(out, OWNER_DETAILS_BYTES, ":from-version=%" PRIu32, claim->version);
+    return OK;
+}
+
+const struct owner_operation owner_op_set_secrets = { "SetSecrets", OWNER_NAME_COUNT_MAX,
+                                                      write_values };
+const struct owner_operation owner_op_delete_secrets = { "DeleteSecrets", OWNER_NAME_COUNT_MAX,
+                                                         NULL };
+const struct owner_operation owner_op_list_secrets = { "ListSecrets", 0, NULL };
+const struct owner_operation owner_op_create_key = { "CreateKey", 1, write_key_details };
+const struct owner_operation owner_op_show_key = { "ShowKey", 1, NULL };
+const struct owner_operation owner_op_list_keys = { "ListKeys", 0, NULL };
+const struct owner_operation owner_op_disable_key = { "DisableKey", 1, write_through };
+const struct owner_operation owner_op_enable_key = { "EnableKey", 1, write_from };
+const struct owner_operation owner_op_read_audit = { "ReadAudit", 0, NULL };
+
 RC owner_claim_text(const struct owner_claim *claim, char text[static OWNER_CLAIM_BYTES],
                     struct status *why) {
-    const struct operation *operation = &operations[claim->operation];
+    const struct owner_operation *operation = claim->operation;
     char registry[WALLET_TEXT_BYTES];
-    char details[DETAILS_BYTES];
+    char details[OWNER_DETAILS_BYTES] = "";
     const char *label = "";
     struct span names = SPAN_LIT("");
     if (operation->name_count_max > 0) {
@@ -137,7 +117,7 @@ RC owner_claim_text(const struct owner_claim *claim, char text[static OWNER_CLAI
         label = operation->name_count_max == 1 ? ":name=" : ":names=";
         names = claim->names;
     }
-    TRY(write_details(claim, details, why));
+    TRY(operation->details == NULL ? OK : operation->details(claim, details, why));
     int len =
         snprintf(text, OWNER_CLAIM_BYTES,
                  "NovaKMS:%s:v1:%" PRIu64 ":%s:app=%" PRIu64 "%s%.*s%s:issued=%" PRIu64 ":%" PRIu64,

@@ -14,42 +14,52 @@
 #define OWNER_SALT_BYTES 16u
 #define OWNER_CLAIM_BYTES (OWNER_NAMES_BYTES_MAX + 512u)
 
-enum owner_operation {
-    OWNER_SET_SECRETS,
-    OWNER_DELETE_SECRETS,
-    OWNER_LIST_SECRETS,
-    OWNER_CREATE_KEY,
-    OWNER_SHOW_KEY,
-    OWNER_LIST_KEYS,
-    OWNER_DISABLE_KEY,
-    OWNER_ENABLE_KEY,
-    OWNER_READ_AUDIT, /* With an app_id of 0, KMSRegistry's owner signs it. */
+#define OWNER_DETAILS_BYTES 224
+
+struct owner_claim;
+
+/* A kind of text. A feature may define its own, with a word that no other text has. */
+struct owner_operation {
+    const char *word;
+    size_t name_count_max; /* 0: the text has no names. */
+    /* Validates the arguments, and writes what the text says between the names and the dates.
+ * out has OWNER_DETAILS_BYTES. May be NULL. */
+    RC (*details)(const struct owner_claim *claim, char *out, struct status *why);
 };
+extern const struct owner_operation owner_op_set_secrets;
+extern const struct owner_operation owner_op_delete_secrets;
+extern const struct owner_operation owner_op_list_secrets;
+extern const struct owner_operation owner_op_create_key;
+extern const struct owner_operation owner_op_show_key;
+extern const struct owner_operation owner_op_list_keys;
+extern const struct owner_operation owner_op_disable_key;
+extern const struct owner_operation owner_op_enable_key;
+/* With an app_id of 0, KMSRegistry's owner signs it. */
+extern const struct owner_operation owner_op_read_audit;
 
 /* What is signed. The spans are borrowed. */
 struct owner_claim {
-    enum owner_operation operation;
+    const struct owner_operation *operation;
     uint64_t chain_id;
     struct wallet kms_registry;
     uint64_t app_id;
     uint64_t issued_unix_ms;
     uint64_t until_unix_s;
     struct span names;       /* A key's name, or the names of secrets, separated by commas. */
-    struct span values_hash; /* For OWNER_SET_SECRETS. */
-    uint32_t type;           /* This and the next four are for OWNER_CREATE_KEY. */
+    struct span values_hash; /* For owner_op_set_secrets. */
+    uint32_t type;           /* This and the next four are for owner_op_create_key. */
     bool is_public;
     struct span expected_public_key;
     bool has_generation;
     uint32_t generation;
-    uint32_t version; /* For OWNER_DISABLE_KEY and OWNER_ENABLE_KEY. */
+    uint32_t version;      /* For owner_op_disable_key and owner_op_enable_key. */
+    const void *arguments; /* For the `details` of any other operation. */
 };
 
 /* Writes the text and a NUL. INVALID with *why if a field of the operation is not allowed. Two
  * different claims therefore never have the same text. */
 RC owner_claim_text(const struct owner_claim *claim, char text[static OWNER_CLAIM_BYTES],
                     struct status *why);
-/* Returns the scope that lets a delegate sign the operation, or 0 if only the owner may. */
-unsigned owner_claim_scope(enum owner_operation operation);
 /* Returns the number of names in a list that owner_claim_text has accepted. Borrows the name with index
  * idx into *out, which is empty if there is none. */
 size_t owner_claim_name(struct span names, size_t idx, struct span *out);

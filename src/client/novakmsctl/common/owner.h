@@ -19,7 +19,7 @@ struct ctl_owner {
     struct novakms *client;
     struct owner_claim claim;
     bool is_cluster;     /* KMSRegistry's owner signs, for the app id 0. */
-    const uint8_t *salt; /* Of OWNER_SET_SECRETS; otherwise NULL. */
+    const uint8_t *salt; /* Of owner_op_set_secrets; otherwise NULL. */
     struct ctl_signed pass;
     struct ctl_signed permission;
     Novakms__V1__OwnerAuthorization authorization;

@@ -15,7 +15,7 @@ static enum service_outcome read_audit(const struct service_worker *worker,
 }
 
 static RC claim_read_audit(struct method_call *m, const Novakms__V1__OwnerReadAuditRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_READ_AUDIT };
+    const struct owner_claim claim = { .operation = &owner_op_read_audit };
     return method_claim_app(m, in->authorization, claim);
 }
 

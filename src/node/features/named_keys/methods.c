@@ -45,7 +45,7 @@ METHOD_CHECKED(PublicKeyService_GetPublishedKey, ANYBODY, SERVING, NOTHING, name
 /* ---- Owners ---- */
 
 static RC claim_create_key(struct method_call *m, const Novakms__V1__OwnerCreateKeyRequest *in) {
-    struct owner_claim claim = { .operation = OWNER_CREATE_KEY };
+    struct owner_claim claim = { .operation = &owner_op_create_key };
     if (in->request != NULL) { /* Otherwise the empty name is refused. */
         claim.names = span_str(in->request->name);
         claim.type = (uint32_t)in->request->type;
@@ -67,7 +67,7 @@ static enum service_outcome owner_create_key(struct service_worker *worker,
 
 static RC claim_describe_key(struct method_call *m,
                              const Novakms__V1__OwnerDescribeKeyRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_SHOW_KEY,
+    const struct owner_claim claim = { .operation = &owner_op_show_key,
                                        .names =
                                            span_str(in->request == NULL ? "" : in->request->name) };
     return method_claim_app(m, in->authorization, claim);
@@ -81,7 +81,7 @@ static enum service_outcome owner_describe_key(struct service_worker *worker,
 }
 
 static RC claim_list_keys(struct method_call *m, const Novakms__V1__OwnerListKeysRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_LIST_KEYS };
+    const struct owner_claim claim = { .operation = &owner_op_list_keys };
     return method_claim_app(m, in->authorization, claim);
 }
 
@@ -94,7 +94,7 @@ static enum service_outcome owner_list_keys(struct service_worker *worker,
 }
 
 static RC claim_disable_key(struct method_call *m, const Novakms__V1__OwnerDisableKeyRequest *in) {
-    struct owner_claim claim = { .operation = OWNER_DISABLE_KEY };
+    struct owner_claim claim = { .operation = &owner_op_disable_key };
     if (in->request != NULL) {
         claim.names = span_str(in->request->name);
         claim.version = in->request->version;
@@ -112,7 +112,7 @@ static enum service_outcome owner_disable_key(struct service_worker *worker,
 }
 
 static RC claim_enable_key(struct method_call *m, const Novakms__V1__OwnerEnableKeyRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_ENABLE_KEY,
+    const struct owner_claim claim = { .operation = &owner_op_enable_key,
                                        .names = span_str(in->name),
                                        .version = in->version };
     return method_claim_app(m, in->authorization, claim);

@@ -14,7 +14,7 @@ METHOD(KeyService_ListSecrets, APPLICATION, SERVING, FAILURES, RESUMABLE, servic
 /* ---- Owners ---- */
 
 static RC claim_set_secret(struct method_call *m, const Novakms__V1__OwnerSetSecretRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_SET_SECRETS,
+    const struct owner_claim claim = { .operation = &owner_op_set_secrets,
                                        .names = span_str(in->names),
                                        .values_hash = service_span(in->values_hash) };
     return method_claim_app(m, in->authorization, claim);
@@ -22,14 +22,14 @@ static RC claim_set_secret(struct method_call *m, const Novakms__V1__OwnerSetSec
 
 static RC claim_delete_secret(struct method_call *m,
                               const Novakms__V1__OwnerDeleteSecretRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_DELETE_SECRETS,
+    const struct owner_claim claim = { .operation = &owner_op_delete_secrets,
                                        .names = span_str(in->names) };
     return method_claim_app(m, in->authorization, claim);
 }
 
 static RC claim_list_secrets(struct method_call *m,
                              const Novakms__V1__OwnerListSecretsRequest *in) {
-    const struct owner_claim claim = { .operation = OWNER_LIST_SECRETS };
+    const struct owner_claim claim = { .operation = &owner_op_list_secrets };
     return method_claim_app(m, in->authorization, claim);
 }
 

@@ -114,7 +114,7 @@ static const char *text_of(struct owner_claim claim) {
 static void test_texts(void **state) {
     (void)state;
     static const uint8_t bytes[SHA256_BYTES] = { 0x12 };
-    struct owner_claim claim = { .operation = OWNER_SET_SECRETS,
+    struct owner_claim claim = { .operation = &owner_op_set_secrets,
                                  .names = SPAN_LIT("A,b/c"),
                                  .values_hash = { bytes, sizeof(bytes) },
                                  .type = NAMED_KEY_P256,
@@ -122,26 +122,26 @@ static void test_texts(void **state) {
     assert_string_equal(text_of(claim),
                         "NovaKMS:SetSecrets" CLUSTER "app=7:names=A,b/c:values="
                         "1200000000000000000000000000000000000000000000000000000000000000" DATES);
-    claim.operation = OWNER_DELETE_SECRETS;
+    claim.operation = &owner_op_delete_secrets;
     assert_string_equal(text_of(claim), "NovaKMS:DeleteSecrets" CLUSTER "app=7:names=A,b/c" DATES);
-    claim.operation = OWNER_LIST_SECRETS;
+    claim.operation = &owner_op_list_secrets;
     assert_string_equal(text_of(claim), "NovaKMS:ListSecrets" CLUSTER "app=7" DATES);
-    claim.operation = OWNER_LIST_KEYS;
+    claim.operation = &owner_op_list_keys;
     assert_string_equal(text_of(claim), "NovaKMS:ListKeys" CLUSTER "app=7" DATES);
     claim.names = SPAN_LIT("k");
-    claim.operation = OWNER_CREATE_KEY;
+    claim.operation = &owner_op_create_key;
     assert_string_equal(text_of(claim),
                         "NovaKMS:CreateKey" CLUSTER "app=7:name=k:type=p256:public=no" DATES);
     claim.is_public = true;
     claim.expected_public_key = (struct span){ bytes, 2 };
     assert_string_equal(text_of(claim), "NovaKMS:CreateKey" CLUSTER
                                         "app=7:name=k:type=p256:public=yes:expected=1200" DATES);
-    claim.operation = OWNER_SHOW_KEY;
+    claim.operation = &owner_op_show_key;
     assert_string_equal(text_of(claim), "NovaKMS:ShowKey" CLUSTER "app=7:name=k" DATES);
-    claim.operation = OWNER_DISABLE_KEY;
+    claim.operation = &owner_op_disable_key;
     assert_string_equal(text_of(claim),
                         "NovaKMS:DisableKey" CLUSTER "app=7:name=k:through-version=3" DATES);
-    claim.operation = OWNER_ENABLE_KEY;
+    claim.operation = &owner_op_enable_key;
     assert_string_equal(text_of(claim),
                         "NovaKMS:EnableKey" CLUSTER "app=7:name=k:from-version=3" DATES);
     const struct permission permission = { 8453, { { 0xab } }, { { 0xcd } }, 7, 3, 1760003600 };
@@ -150,7 +150,7 @@ static void test_texts(void **state) {
                         ":app=7:scope=secrets+keys:1760003600");
 }
 
-static bool accepts(enum owner_operation operation, struct span names) {
+static bool accepts(const struct owner_operation *operation, struct span names) {
     return text_of((struct owner_claim){ .operation = operation, .names = names }) == text;
 }
 
@@ -158,26 +158,26 @@ static bool accepts(enum owner_operation operation, struct span names) {
 static void test_names(void **state) {
     (void)state;
     static uint8_t names[OWNER_NAMES_BYTES_MAX + 1];
-    assert_false(accepts(OWNER_SHOW_KEY, SPAN_LIT("a,b")));
-    assert_false(accepts(OWNER_SHOW_KEY, SPAN_LIT("a:issued=1")));
-    assert_false(accepts(OWNER_SHOW_KEY, SPAN_EMPTY));
-    assert_false(accepts(OWNER_DELETE_SECRETS, SPAN_EMPTY));
-    assert_false(accepts(OWNER_DELETE_SECRETS, SPAN_LIT("a,")));
-    assert_false(accepts(OWNER_DELETE_SECRETS, SPAN_LIT("a,b:c")));
-    assert_false(accepts(OWNER_SET_SECRETS, SPAN_LIT("a"))); /* It has no hash. */
-    assert_false(accepts(OWNER_CREATE_KEY, SPAN_LIT("a")));  /* It has no type. */
+    assert_false(accepts(&owner_op_show_key, SPAN_LIT("a,b")));
+    assert_false(accepts(&owner_op_show_key, SPAN_LIT("a:issued=1")));
+    assert_false(accepts(&owner_op_show_key, SPAN_EMPTY));
+    assert_false(accepts(&owner_op_delete_secrets, SPAN_EMPTY));
+    assert_false(accepts(&owner_op_delete_secrets, SPAN_LIT("a,")));
+    assert_false(accepts(&owner_op_delete_secrets, SPAN_LIT("a,b:c")));
+    assert_false(accepts(&owner_op_set_secrets, SPAN_LIT("a"))); /* It has no hash. */
+    assert_false(accepts(&owner_op_create_key, SPAN_LIT("a")));  /* It has no type. */
     for (size_t i = 0; i < sizeof(names); i++) {
         names[i] = i % 2 == 0 ? 'a' : ',';
     }
     assert_true(
-        accepts(OWNER_DELETE_SECRETS, (struct span){ names, 2 * OWNER_NAME_COUNT_MAX - 1 }));
+        accepts(&owner_op_delete_secrets, (struct span){ names, 2 * OWNER_NAME_COUNT_MAX - 1 }));
     assert_false(
-        accepts(OWNER_DELETE_SECRETS, (struct span){ names, 2 * OWNER_NAME_COUNT_MAX + 1 }));
+        accepts(&owner_op_delete_secrets, (struct span){ names, 2 * OWNER_NAME_COUNT_MAX + 1 }));
     for (size_t i = 0; i < sizeof(names); i++) {
         names[i] = i % 100 == 99 ? ',' : 'a';
     }
-    assert_true(accepts(OWNER_DELETE_SECRETS, (struct span){ names, sizeof(names) - 1 }));
-    assert_false(accepts(OWNER_DELETE_SECRETS, (struct span){ names, sizeof(names) }));
+    assert_true(accepts(&owner_op_delete_secrets, (struct span){ names, sizeof(names) - 1 }));
+    assert_false(accepts(&owner_op_delete_secrets, (struct span){ names, sizeof(names) }));
 }
 
 static void test_scopes(void **state) {

@@ -314,7 +314,7 @@ static RC read_log(struct session *s, bool is_following) {
 static bool authorize(struct session *s, enum ctl_exit *code) {
     if (s->reader != CTL_READER_APP) {
         s->owner.is_cluster = s->reader == CTL_READER_CLUSTER;
-        s->owner.claim = (struct owner_claim){ .operation = OWNER_READ_AUDIT };
+        s->owner.claim = (struct owner_claim){ .operation = &owner_op_read_audit };
         return ctl_owner_sign(&s->owner, code);
     }
     const struct ctl_connection connection = { .cfg = cli_where_cfg(&s->o->where) };

@@ -16,7 +16,7 @@ static void message_free(ProtobufCMessage **message) {
 /* Returns the response, or NULL after an error message, with the exit code in *code. */
 static ProtobufCMessage *call(const struct ctl_owner *owner, const char *method,
                               const ProtobufCMessage *request, enum ctl_exit *code) {
-    const enum owner_operation operation = owner->claim.operation;
+    const struct owner_operation *operation = owner->claim.operation;
     const struct ctl_owner_call what = {
         .method = method,
         .request = request,
@@ -25,7 +25,7 @@ static ProtobufCMessage *call(const struct ctl_owner *owner, const char *method,
     ProtobufCMessage *response = ctl_owner_call(owner, &what, &result);
     *code = CTL_DONE;
     if (response == NULL) {
-        const bool is_write = operation != OWNER_SHOW_KEY && operation != OWNER_LIST_KEYS;
+        const bool is_write = operation != &owner_op_show_key && operation != &owner_op_list_keys;
         *code = is_write ? ctl_report_conditional(result) : ctl_report(result);
     }
     return response;
@@ -155,14 +155,14 @@ static enum ctl_exit list(struct ctl_owner *owner) {
 
 enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client) {
     static const struct {
-        enum owner_operation operation;
+        const struct owner_operation *operation;
         enum ctl_exit (*run)(struct ctl_owner *owner);
     } commands[CTL_KEY_COMMAND_COUNT] = {
-        [CTL_KEY_CREATE] = { OWNER_CREATE_KEY, create },
-        [CTL_KEY_DISABLE] = { OWNER_DISABLE_KEY, disable },
-        [CTL_KEY_ENABLE] = { OWNER_ENABLE_KEY, enable },
-        [CTL_KEY_SHOW] = { OWNER_SHOW_KEY, show },
-        [CTL_KEY_LIST] = { OWNER_LIST_KEYS, list },
+        [CTL_KEY_CREATE] = { &owner_op_create_key, create },
+        [CTL_KEY_DISABLE] = { &owner_op_disable_key, disable },
+        [CTL_KEY_ENABLE] = { &owner_op_enable_key, enable },
+        [CTL_KEY_SHOW] = { &owner_op_show_key, show },
+        [CTL_KEY_LIST] = { &owner_op_list_keys, list },
     };
     struct ctl_owner owner = { .o = o, .client = client };
     enum ctl_exit code = CTL_DONE;

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/hex.h"
 #include "base/text.h"
+#include "formats/resume_claim.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/common/authorize.h"
@@ -15,9 +15,6 @@
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/trust.h"
-
-#define HOLD_BYTES 16
-#define TEXT_BYTES 128
 
 typedef Novakms__V1__GetRecoveryResponse recovery_state;
 typedef Novakms__V1__GetStatusResponse node_status;
@@ -508,7 +505,7 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
 static struct ctl_node *find_held(struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
         const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
-        if (state != NULL && state->hold_id.len == HOLD_BYTES &&
+        if (state != NULL && state->hold_id.len == BACKUP_HOLD_BYTES &&
             state->kms_registry.len == WALLET_BYTES) {
             return &nodes->at[i];
         }
@@ -520,12 +517,10 @@ static struct ctl_node *find_held(struct ctl_nodes *nodes) {
 /* Builds the text locally, because a wallet must never sign untrusted text with
  * NOVAKMS_SIGN_PREFIX. */
 static void write_text(const struct ctl_authorization *a, const recovery_state *state,
-                       char text[static TEXT_BYTES]) {
-    char hold[HEX_TEXT_BYTES(HOLD_BYTES)];
-    char wallet[WALLET_TEXT_BYTES];
-    hex_encode((struct span){ state->hold_id.data, HOLD_BYTES }, hold);
-    (void)snprintf(text, TEXT_BYTES, NOVAKMS_SIGN_PREFIX "Resume:v1:%" PRIu64 ":%s:%s", a->chain_id,
-                   wallet_format(&a->app.kms_registry, wallet), hold);
+                       char text[static RESUME_TEXT_BYTES]) {
+    struct resume resume = { .chain_id = a->chain_id, .kms_registry = a->app.kms_registry };
+    memcpy(resume.hold, state->hold_id.data, sizeof(resume.hold));
+    (void)resume_text(&resume, text);
 }
 
 /* A node may have part of the data: from a member that was lost, or from an interrupted restore. Returns the
@@ -578,7 +573,7 @@ static bool sign_resume(const struct ctl_options *given, const struct ctl_nodes 
     const recovery_state *state = ctl_node_recovery(node);
     struct ctl_options o = *given;
     struct ctl_app cluster = { 0 };
-    char text[TEXT_BYTES];
+    char text[RESUME_TEXT_BYTES];
     if (!o.names_identity) { /* Without options, this command only shows the text. */
         o.where.identity = NULL;
         o.where.dev_dir = NULL;

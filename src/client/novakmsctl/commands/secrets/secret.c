@@ -53,7 +53,7 @@ static void batch_close(struct batch **batch) {
 
 /* Returns NULL after an error message. */
 static struct batch *batch_new(const struct ctl_options *o, struct novakms *client,
-                               enum owner_operation operation) {
+                               const struct owner_operation *operation) {
     struct batch *batch = calloc(1, sizeof(*batch));
     if (batch == NULL) {
         ctl_complain("out of memory.");
@@ -349,7 +349,7 @@ static enum ctl_exit send_all(struct batch *batch, send_fn send) {
 }
 
 enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client) {
-    AUTO(batch_close) struct batch *batch = batch_new(o, client, OWNER_SET_SECRETS);
+    AUTO(batch_close) struct batch *batch = batch_new(o, client, &owner_op_set_secrets);
     if (batch == NULL) {
         return CTL_OTHER;
     }
@@ -358,7 +358,7 @@ enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client
 }
 
 enum ctl_exit ctl_secret_delete(const struct ctl_options *o, struct novakms *client) {
-    AUTO(batch_close) struct batch *batch = batch_new(o, client, OWNER_DELETE_SECRETS);
+    AUTO(batch_close) struct batch *batch = batch_new(o, client, &owner_op_delete_secrets);
     if (batch == NULL) {
         return CTL_OTHER;
     }
@@ -412,7 +412,9 @@ static enum ctl_exit print_page(const struct ctl_options *o,
 }
 
 enum ctl_exit ctl_secret_list(const struct ctl_options *o, struct novakms *client) {
-    struct ctl_owner owner = { .o = o, .client = client, .claim.operation = OWNER_LIST_SECRETS };
+    struct ctl_owner owner = { .o = o,
+                               .client = client,
+                               .claim.operation = &owner_op_list_secrets };
     Novakms__V1__OwnerListSecretsRequest request = NOVAKMS__V1__OWNER_LIST_SECRETS_REQUEST__INIT;
     Novakms__V1__ListSecretsRequest range = NOVAKMS__V1__LIST_SECRETS_REQUEST__INIT;
     const struct ctl_owner_call call = { .method = "ListSecrets", .request = &request.base };
