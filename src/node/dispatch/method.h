@@ -89,10 +89,6 @@ struct method_row {
     void (*serve)(const struct method_call *m, const void *in, ProtobufCClosure closure);
 };
 
-#define METHOD_DECLARE(id, service) extern const struct method_row method_##id;
-NOVAKMS_METHOD_MAP(METHOD_DECLARE)
-#undef METHOD_DECLARE
-
 /* Defines the row of Service_Method. The compiler checks the handler against the method's types. The last
  * arguments are the name, and any optional fields. */
 #define METHOD(id, by, when, logs, kind, handler, ...)                                     \

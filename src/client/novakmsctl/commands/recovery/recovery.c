@@ -518,9 +518,9 @@ static struct ctl_node *find_held(struct ctl_nodes *nodes) {
  * NOVAKMS_SIGN_PREFIX. */
 static void write_text(const struct ctl_authorization *a, const recovery_state *state,
                        char text[static RESUME_TEXT_BYTES]) {
-    struct resume resume = { .chain_id = a->chain_id, .kms_registry = a->app.kms_registry };
-    memcpy(resume.hold, state->hold_id.data, sizeof(resume.hold));
-    (void)resume_text(&resume, text);
+    struct resume claim = { .chain_id = a->chain_id, .kms_registry = a->app.kms_registry };
+    memcpy(claim.hold, state->hold_id.data, sizeof(claim.hold));
+    (void)resume_text(&claim, text);
 }
 
 /* A node may have part of the data: from a member that was lost, or from an interrupted restore. Returns the
