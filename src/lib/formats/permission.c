@@ -92,6 +92,9 @@ static RC recover(struct span text, struct span signature, struct wallet *out) {
 
 static RC check_date(const char *what, uint64_t until_unix_s, uint64_t span_s_max,
                      const struct pass_judge *judge, struct status *why) {
+    if (until_unix_s == 0) {
+        return FAIL_FOR(why, DENIED, SIGNATURE_REFUSED, "%s: is missing, or has expired", what);
+    }
     if (until_unix_s < judge->now_unix_s) {
         return FAIL_FOR(why, DENIED, SIGNATURE_EXPIRED, "%s: has expired", what);
     }
