@@ -11,8 +11,7 @@
 # The node needs permission to lock its memory, which root in an enclave has. Elsewhere:
 # docker run --ulimit memlock=-1:-1.
 #
-# tools/release/image runs these steps without Docker, and knows only FROM, ARG, ENV, WORKDIR, COPY, RUN,
-# USER, EXPOSE and ENTRYPOINT.
+# tools/release/image builds this file with buildah, and needs neither Docker nor a container registry.
 
 # A tag can be moved. To pin the image, add its digest: debian:13-slim@sha256:...
 ARG BASE=debian:13-slim

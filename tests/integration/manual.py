@@ -72,9 +72,9 @@ class Reader:
         assert "1 passed" in self.run(command)
 
 
-def run_before_registration(entrypoint: list[str], node: Node) -> str:
+def run_before_registration(entrypoint: list[str], node: Node, *prefix: str) -> str:
     """Runs an image's entry point on a new development node, which registers the instance only after it
-    has refused the agent. Returns the application's output."""
+    has refused the agent. The prefix enters the image. Returns the application's output."""
     complete = node.registry_path.read_text()
     with node.edit() as registry:
         registry["instances"] = [i for i in registry["instances"] if int(i["appId"]) != 1001]
@@ -82,7 +82,7 @@ def run_before_registration(entrypoint: list[str], node: Node) -> str:
                        every_s=0.2)
     end, marker = entrypoint.index("--") + 1, node.dir / "registered"
     # Without the marker, an application that started early could pass by being slow.
-    command = [entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:end],
+    command = [*prefix, entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:end],
                "sh", "-c", 'test -e "$0" && exec "$@"', str(marker), *entrypoint[end:]]
     for option in "--odyn", "--rpc-url", "--registry", "--kms-app-id":
         del command[command.index(option):command.index(option) + 2]

@@ -3,8 +3,11 @@
 manual says. They fetch the SDKs' dependencies and pytest as a user would, unpinned."""
 import json
 import os
+import re
+import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +19,12 @@ import harness
 import manual
 from sdk_drivers import BUILD_SECONDS_MAX, blocks, first_key, shell
 
+sys.path.append(str(harness.ROOT / "tools/release"))
+
+from image_store import PATH, UNSHARE, Store, open_store  # noqa: E402
+
+CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
+REGISTRIES = "PIP_INDEX_URL", "npm_config_registry", "NPM_CONFIG_REGISTRY", "GOPROXY"
 PACKAGES = Path(os.environ["NOVA_PACKAGES"])
 TESTING = "docs/developers/testing.md"
 PIP_INSTALL, NPM_INSTALL, GO_INSTALL = blocks(TESTING, "sh")
@@ -104,45 +113,39 @@ def test_the_archive_for_go(tmp_path: Path) -> None:
     assert tmp_path in Path(found).parents and has_the_programs(Path(found).parent)
 
 
-def build_image(dockerfile: str, context: Path, stages: Path) -> tuple[Path, list[str]]:
-    """Follows a Dockerfile without Docker. Returns the last stage's directory and the entry point.
+@pytest.fixture(scope="module")
+def store() -> Iterator[Store]:
+    if os.geteuid() != 0:
+        pytest.skip("debootstrap and chroot need root")
+    with open_store() as opened:
+        yield opened
 
-    A directory stands for each stage, and this machine for its base image."""
-    root = workdir = stages
-    entrypoint: list[str] = []
-    for line in filter(None, dockerfile.replace("\\\n", "").splitlines()):
-        instruction, rest = line.split(" ", 1)
-        words = rest.split()
-        if instruction == "FROM":
-            root = workdir = stages / (words[2] if len(words) > 1 else "last")
-        elif instruction == "WORKDIR":
-            workdir = root / rest.lstrip("/")
-            workdir.mkdir(parents=True)
-        elif instruction == "COPY":
-            origin = stages / words.pop(0).removeprefix("--from=") if "--from=" in rest else context
-            target = (root if words[-1].startswith("/") else workdir) / words[-1].lstrip("/")
-            assert words[-1].endswith("/")
-            target.mkdir(parents=True, exist_ok=True)
-            for name in words[:-1]:
-                source = Path(name) if name.startswith("/etc/") else origin / name.lstrip("/")
-                if source.is_dir():
-                    shutil.copytree(source, target, symlinks=True, dirs_exist_ok=True)
-                else:
-                    shutil.copy(source, target)
-        elif instruction == "RUN":
-            shell(rest, workdir)
-        else:
-            assert instruction == "ENTRYPOINT"
-            entrypoint = [f"{root}{word}" if word.startswith("/") else word for word in json.loads(rest)]
-    return root, entrypoint
+
+def build_image(store: Store, context: Path) -> str:
+    """Builds the context's Dockerfile. Debian 13's Python and Node.js replace the base images, and this
+    machine's Go is mounted with its caches, because compiling gRPC takes a minute."""
+    go = json.loads(shell("go env -json GOROOT GOCACHE GOMODCACHE", context))
+    # Debian's GOROOT links to files in /usr/share.
+    read_only = {go["GOROOT"], str(Path(go["GOROOT"], "src").resolve().parent), CERTIFICATES}
+    volumes = [go["GOCACHE"], go["GOMODCACHE"], *read_only]
+    env = {**go, "PATH": f"{go['GOROOT']}/bin:{PATH}", "PIP_CERT": CERTIFICATES,
+           "NODE_EXTRA_CA_CERTS": CERTIFICATES, "npm_config_audit": "false",
+           **{name: os.environ[name] for name in REGISTRIES if name in os.environ}}
+    settings = " ".join(f"{name}={shlex.quote(value)}" for name, value in env.items())
+    base = store.extend(store.interpreters(), "ENV " + settings)
+    options = [f"--volume={path}:{path}:{'ro' if path in read_only else 'rw'}" for path in volumes]
+    for name in re.findall(r"^FROM (\S+)", (context / "Dockerfile").read_text(), re.M):
+        image = store.debian(name) if name.startswith("debian:") else base
+        options.append(f"--build-context={name}=container-image://{image}")
+    return store.build(context, "--layers=false", *options)
 
 
 @pytest.mark.parametrize("index,folder,language,file,begin", [
     (0, "python", "python", "app.py", ""),
     (1, "typescript", "ts", "app.mjs", "echo {} >package.json\n"),
     (2, "go", "go", "main.go", "go mod init app\n")], ids=["python", "typescript", "go"])
-def test_the_tutorials_dockerfile(make_node: Any, tmp_path: Path, index: int, folder: str, language: str,
-                                  file: str, begin: str) -> None:
+def test_the_tutorials_dockerfile(make_node: Any, store: Store, tmp_path: Path, index: int, folder: str,
+                                  language: str, file: str, begin: str) -> None:
     context = tmp_path / "context"
     context.mkdir()
     (context / file).write_text(blocks(f"src/sdk/{folder}/README.md", language)[0])
@@ -151,8 +154,14 @@ def test_the_tutorials_dockerfile(make_node: Any, tmp_path: Path, index: int, fo
         shell('''cp "$PACKAGES"/testing/linux-x64/*.tgz ../testing.tgz
                  npm install --save-dev ../testing.tgz && rm ../testing.tgz''',
               context, PACKAGES=PACKAGES)
-    root, entrypoint = build_image(blocks(manual.TUTORIAL, "dockerfile")[index], context, tmp_path)
-    assert not [*root.rglob("bin/nova-kms"), *root.rglob("bin/novakmsctl")]
-    node = make_node()
-    printed = manual.run_before_registration(entrypoint, node)
+    (context / "Dockerfile").write_text(blocks(manual.TUTORIAL, "dockerfile")[index])
+    image, node = build_image(store, context), make_node()
+    with store.container(image) as container:
+        # unshare ignores SIGTERM, which timeout follows with SIGKILL.
+        inside = ["timeout", "--foreground", "--kill-after=1", str(BUILD_SECONDS_MAX), *UNSHARE,
+                  *store.buildah, "run", "--isolation=chroot", "--cap-add=CAP_IPC_LOCK",
+                  f"--volume={node.dir}:{node.dir}", "--env=KEY_GENERATION=0", container, "--"]
+        files = subprocess.check_output([*inside, "find", "/app", CERTIFICATES], text=True)
+        assert "bin/novakms-agent\n" in files and not re.search(r"bin/(nova-kms|novakmsctl)\n", files)
+        printed = manual.run_before_registration(store.config(image)["Entrypoint"], node, *inside)
     assert first_key(node) in printed.split()
