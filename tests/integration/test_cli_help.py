@@ -48,7 +48,7 @@ OPTIONS = {
     "usage": f"{CALLER}",
     "status": f"{CALLER}",
     "nodes": f"{CALLER}",
-    "verify": f"{NODES} at document save",
+    "verify": f"{NODES} at document image save",
     "identity": "",
     "cluster init": "rpc-url kms-registry kms-generations chain-id registry kms-app-id timeout",
     "certificate": f"{CALLER} lifetime out",

@@ -288,3 +288,7 @@ def test_an_older_release_is_verified_through_the_platform(chain: Chain, cluster
     assert steps(verify(*words, **cluster.host.env)[0], "not_checked") == ["root", "expected"]
     assert "older release" in run("status", "--server", *words, "--measurement", FIRST, code=PERMISSION,
                                   **cluster.host.env).stderr
+
+
+def test_an_image_file_is_referred_to_the_script() -> None:
+    assert "tools/release/verify-image FILE" in run("verify", "--image", "x.eif", code=USAGE).stderr

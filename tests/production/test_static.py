@@ -22,7 +22,9 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 import harness
+import platform_image
 from agent_process import method
+from enclave_image import Image
 from harness import DEADLINE_S, Node
 
 PACKAGES = pathlib.Path(os.environ["NOVA_PACKAGES"])
@@ -231,3 +233,10 @@ def test_https_reaches_common_servers(command: str, kind: str, version: str, unp
             client.kill()
             client.wait()
     assert Chain.requests and re.search("HTTP.* 403", log.read_text()), log.read_text()
+
+
+def test_verify_image_accepts_the_built_image(tmp_path: pathlib.Path) -> None:
+    env = "".join(f"{name}={value}\n" for name, value in Image.read(IMAGE).env.items()).encode()
+    words = platform_image.pack(tmp_path / "image.eif", IMAGE, env), "--build", IMAGE
+    report = platform_image.verify(*words, status=3)
+    platform_image.verify(*words, *platform_image.acceptance(report), status=0)

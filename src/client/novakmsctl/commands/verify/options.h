@@ -8,4 +8,5 @@ struct ctl_verify_options {
     const char *document;
     uint64_t at_unix_ms; /* 0: not given. */
     const char *save;
+    const char *image;
 };

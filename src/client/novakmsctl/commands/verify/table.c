@@ -13,13 +13,12 @@ static const struct cli_option options[] = {
       "With --document: the time at which its certificates must be valid. Default now." },
     { "save", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(verify.save), "a file",
       "Write the node's attestation document to FILE, even if it is not verified." },
+    { "image", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(verify.image), "a file",
+      "Show how to check an enclave image file with tools/release/verify-image, and exit with 2." },
 };
 
 static const struct ctl_option_use verify_options[] = {
-    { .name = "document" },
-    { .name = "at" },
-    { .name = "save" },
-    { 0 },
+    { .name = "document" }, { .name = "at" }, { .name = "save" }, { .name = "image" }, { 0 },
 };
 
 static const struct ctl_command commands[] = {
