@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Errors carry a reason, and keep the phrases for which released programs search. test_callers.py has
 the reasons for refusing a caller."""
+import json
 import re
 import struct
 from collections.abc import Callable
@@ -61,6 +62,8 @@ def test_novakmsctl_gives_advice_by_reason(node: Node, tmp_path: Any) -> None:
     key = key_file(tmp_path / "key", Wallet())
     words = "whoami", "--registry", node.registry_path, "--identity", key
     assert "(have it registered" in run(*words, "--server", node.info["rpc"], code=PERMISSION).stderr
+    told = run(*words, "--server", node.info["rpc"], "--json", code=PERMISSION).stdout
+    assert json.loads(told)["error"]["reason"] == "WALLET_NOT_REGISTERED"
     with harness.held_address() as address:
         assert "(start the node" in run(*words, "--server", address, code=NOT_SERVED).stderr
 

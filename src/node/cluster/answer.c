@@ -6,8 +6,17 @@
 
 #include "cluster/answer_internal.h"
 #include "crypto/random.h"
+#include "state/audit.h"
 
 #define SHARE_WALLET_COUNT_MAX 1024u
+
+void peer_fail(const struct peer_service *peer, struct rpc_call *call, const struct status *why) {
+    if (why->code == STATUS_PERMISSION_DENIED) {
+        audit_note(peer->cfg.shared->audit, AUDIT_CALLER_REFUSED, NULL,
+                   "reason=\"a member may not have the data or the master secret\"");
+    }
+    rpc_call_fail(call, why, NULL);
+}
 
 void peer_fail_nomem(struct rpc_call *call) {
     struct status why = { 0 };
@@ -34,7 +43,7 @@ bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *cal
     } else {
         return true;
     }
-    rpc_call_fail(call, &why, NULL);
+    peer_fail(peer, call, &why);
     return false;
 }
 

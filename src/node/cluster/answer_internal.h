@@ -34,6 +34,8 @@ bool peer_has_contract(const struct peer_service *peer, const struct replica_sta
  * fails the call. */
 bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
                            const struct replica_state *sender);
+/* Fails a call, and audits PERMISSION_DENIED: the rules that depend on a request are not in its row. */
+void peer_fail(const struct peer_service *peer, struct rpc_call *call, const struct status *why);
 void peer_fail_nomem(struct rpc_call *call);
 
 /* The methods. */

@@ -117,7 +117,7 @@ void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecre
     struct status why = { 0 };
     struct replica_state state;
     if (!check(peer, &caller->wallet, in, &state, &why)) {
-        rpc_call_fail(call, &why, NULL);
+        peer_fail(peer, call, &why);
         return;
     }
     if (!peer_pass_generations(peer, call, &state)) {
@@ -134,7 +134,7 @@ void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecre
                                  .closure = (ProtobufCClosure)closure,
                                  .id = ++peer->last_share_id };
     if (!start(peer, wait, in, &state, &why)) {
-        rpc_call_fail(call, &why, NULL);
+        peer_fail(peer, call, &why);
         return;
     }
     peer->shares = wait;
@@ -196,7 +196,7 @@ void peer_service_shared(struct peer_service *peer, uint64_t id,
     leave(wait);
     rpc_call_on_end(wait->call, NULL, NULL);
     if (result->why.code != STATUS_OK) {
-        rpc_call_fail(wait->call, &result->why, NULL);
+        peer_fail(peer, wait->call, &result->why);
         return;
     }
     answer(peer, wait, result);

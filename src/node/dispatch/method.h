@@ -14,6 +14,9 @@
 #include "dispatch/feature.h"
 #include "formats/permission.h"
 
+/* The wait that accompanies REASON_RATE_LIMITED from a row's `admit`. */
+#define METHOD_RETRY_AFTER_MS 100u
+
 /* Zero is not a value of any column. */
 enum method_caller {
     METHOD_BY_ANYBODY = 1,

@@ -15,7 +15,8 @@ __attribute__((noinline)) static void run_guarded(const struct dispatch_table *t
                              .worker_idx = table->worker_idx,
                              .now_ms = uv_now(rpc_call_loop(request.call)) };
     if (!method_guard(&m, request.in)) {
-        rpc_call_fail(m.rpc, &m.why, NULL);
+        const struct rpc_error_details wait = { .retry_after_ms = METHOD_RETRY_AFTER_MS };
+        rpc_call_fail(m.rpc, &m.why, m.why.reason == REASON_RATE_LIMITED ? &wait : NULL);
         return;
     }
     if (method_is_signed(row) && row->signing->lifts_limits && m.claim.text.len > 0) {
@@ -50,6 +51,12 @@ static void invoke_cb(ProtobufCService *base, unsigned method_idx, const Protobu
     }
 }
 
+/* With `mismatch` only the owner signs, and only the owner's texts may last forever. */
+static bool is_consistent(const struct method_signing *rules) {
+    return rules->mismatch == NULL ? !rules->never_expires
+                                   : rules->scope == 0 && !rules->takes_backups;
+}
+
 void dispatch_table_init(struct dispatch_table *table, const struct method_entry *entries,
                          size_t count, struct rpc_worker_cfg *out) {
     ASSERT(count <= RPC_METHOD_COUNT_MAX);
@@ -57,7 +64,8 @@ void dispatch_table_init(struct dispatch_table *table, const struct method_entry
     for (size_t i = 0; i < count; i++) {
         const struct method_row *row = entries[i].row;
         ASSERT(row->caller != 0 && row->states != 0 && row->audit != 0);
-        ASSERT(method_is_signed(row) == (row->signing != NULL));
+        ASSERT(row->signing == NULL ? !method_is_signed(row)
+                                    : method_is_signed(row) && is_consistent(row->signing));
         ASSERT((entries[i].service != NULL) == (row->run != NULL || row->serve != NULL));
         table->rules[i] = (struct rpc_rule){ !method_needs_certificate(row), row };
         if (entries[i].service == NULL || (i > 0 && entries[i].service == entries[i - 1].service)) {

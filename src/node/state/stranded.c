@@ -23,9 +23,10 @@ RC service_stranded_check(const struct service_shared *shared,
     const bool is_behind = rotation_is_behind(rotation);
     keys_rotation_unlock(shared->keys, rotation);
     if (is_behind || service_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS)) {
-        return FAIL(why, UNAVAILABLE,
-                    "this node is not in service, and lacks the newest generation of the master "
-                    "secret; try another node");
+        return FAIL_FOR(
+            why, UNAVAILABLE, NOT_READY,
+            "this node is not in service, and lacks the newest generation of the master "
+            "secret; try another node");
     }
     return OK;
 }

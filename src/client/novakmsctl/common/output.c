@@ -442,6 +442,7 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
     ctl_complain("%s%s%s", result->text[0] == '\0' ? novakms_code_name(result->code) : result->text,
                  hint, result->maybe_executed ? doubt : "");
     failure.result = (struct novakms_result){ .code = result->code,
+                                              .reason = result->reason,
                                               .retry_after_ms = result->retry_after_ms,
                                               .maybe_executed = result->maybe_executed,
                                               .version = result->version };
@@ -473,15 +474,24 @@ static enum novakms_code code_of(enum ctl_exit code) {
     return codes[code];
 }
 
+/* Returns NULL for no reason, and for one of a later release. */
+static const char *reason_name(uint32_t reason) {
+#define REASON_NAME(name) #name,
+    static const char *const names[] = { REASON_MAP(REASON_NAME) };
+#undef REASON_NAME
+    return reason > 0 && reason < sizeof(names) / sizeof(names[0]) ? names[reason] : NULL;
+}
+
 static json_t *failure_json(enum ctl_exit code) {
     const struct novakms_result *r = &failure.result;
     bool is_of_call = r->code != NOVAKMS_OK;
     bool shows_version = r->version.hlc != 0 || code == CTL_CONDITION_FAILED;
-    return json_pack("{s:{s:s,s:o,s:I,s:b,s:o*}}", "error", "code",
+    return json_pack("{s:{s:s,s:o,s:I,s:b,s:s*,s:o*}}", "error", "code",
                      novakms_code_name(is_of_call ? r->code : code_of(code)), "message",
                      ctl_json_text(is_of_call ? r->text : failure.complaint), "retry_after_ms",
                      (json_int_t)r->retry_after_ms, "maybe_executed", (int)r->maybe_executed,
-                     "version", shows_version ? ctl_json_version(&r->version) : NULL);
+                     "reason", reason_name(r->reason), "version",
+                     shows_version ? ctl_json_version(&r->version) : NULL);
 }
 
 static enum ctl_exit close_stream(enum ctl_exit code) {

@@ -47,5 +47,13 @@ ProtobufCMessage *ctl_signed_call(struct novakms *client, const struct client_ra
     const ProtobufCMethodDescriptor *method =
         protobuf_c_service_descriptor_get_method_by_name(raw->service, raw->method);
     const struct novakms_span bytes = (*result)->bytes;
-    return protobuf_c_message_unpack(method->output, NULL, bytes.len, bytes.ptr);
+    ProtobufCMessage *response =
+        protobuf_c_message_unpack(method->output, NULL, bytes.len, bytes.ptr);
+    if (response == NULL) {
+        (*result)->code = NOVAKMS_INTERNAL;
+        (void)snprintf((*result)->text, sizeof((*result)->text),
+                       "the node has executed the call, but its response cannot be read");
+        (*result)->maybe_executed = true;
+    }
+    return response;
 }

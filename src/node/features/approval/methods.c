@@ -31,7 +31,9 @@ static RC admit(struct method_call *m) {
     m->caller.app_id = AUTH_APP_ID_CLUSTER;
     return take_token(admission, m->now_ms)
                ? OK
-               : FAIL(&m->why, QUOTA, "too many approval requests at once; try again");
+               : FAIL_FOR(&m->why, QUOTA, RATE_LIMITED,
+                          "too many approval requests at once; try again in %u ms",
+                          METHOD_RETRY_AFTER_MS);
 }
 
 METHOD(ApprovalService_ListApprovals, ANYBODY, SERVING, NOTHING, RESUMABLE, service_list_approvals,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "dispatch/method.h"
 #include "features/approval/admission.h"
 #include "features/recovery/internal.h"
 #include "features/recovery/marks.h"
@@ -24,7 +25,9 @@ bool recovery_admit(struct recovery *recovery, uint64_t now_ms, struct status *w
     bool has_capacity = auth_bucket_take(&recovery->bucket);
     (void)pthread_mutex_unlock(&recovery->mutex);
     if (!has_capacity) {
-        status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many recovery requests at once; try again");
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "too many recovery requests at once; try again in %u ms", METHOD_RETRY_AFTER_MS);
+        why->reason = REASON_RATE_LIMITED;
     }
     return has_capacity;
 }

@@ -157,7 +157,8 @@ void recovery_serve_fetch(const struct method_call *m, const Novakms__V1__FetchS
     struct recovery_proof proof = { .now_ms = m->now_ms };
     struct recovery_share share = { .text = take(call, SHARE_TEXT_BYTES_MAX + 1),
                                     .is_pending = in->pending != 0,
-                                    .accepts_stranded = in->accepts_stranded != 0 };
+                                    .accepts_stranded =
+                                        in->accepts_stranded != 0 && m->is_stranded };
     uint8_t challenge[RECOVERY_CHALLENGE_BYTES_MAX];
     size_t len = 0;
     if (share.text == NULL) {

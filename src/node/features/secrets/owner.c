@@ -41,7 +41,8 @@ static RC check_value(struct service_call *call, const Novakms__V1__OwnerSetSecr
     TRY(owner_claim_digest(in->salt.data, service_span(in->value), scratch, digest));
     if (!secret_equal(hash, in->values_hash.data, SHA256_BYTES) ||
         !secret_equal(digest, in->digests.data + (size_t)in->index * SHA256_BYTES, SHA256_BYTES)) {
-        return FAIL(&call->why, DENIED, "value: is not the value that was signed");
+        return FAIL_FOR(&call->why, DENIED, SIGNATURE_REFUSED,
+                        "value: is not the value that was signed");
     }
     return OK;
 }
