@@ -286,6 +286,19 @@ def test_refusals_selectors_and_confirmations_are_named(audited: Node, tmp_path:
     assert details(found, "key.rotated") == {"confirm_reuse=yes"}
 
 
+def test_children_count_as_their_parent(audited: Node, tmp_path: pathlib.Path) -> None:
+    app = App(audited, tmp_path)
+    with app.conn as conn:
+        conn.call("KeyService/CreateKey", name="cards", type="KEY_TYPE_XAES_256_GCM")
+        for n in range(700):  # More names than an app's budget holds.
+            conn.call("KeyService/Encrypt", name=f"cards#{n}@example.com")
+            with pytest.raises(harness.CallError):
+                conn.call("KeyService/Decrypt", name=f"cards#{n}@example.com")
+    await_total(as_owner(app), 700, "call.failed", name="cards")
+    found = await_total(as_owner(app), 700, "key.used", name="cards", detail="child=yes")
+    assert "example.com" not in str(found)
+
+
 def test_follow_prints_each_event_once(audited: Node, tmp_path: pathlib.Path) -> None:
     app = App(audited, tmp_path)
     command = [harness.program("novakmsctl"), "audit", "--follow", "--json", "--kind", "path",

@@ -248,7 +248,7 @@ def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):
 
 
 @pytest.mark.parametrize("header", ["novakms.h", "novakms_generations.h", "novakms_keys.h",
-                                    "novakms_usage.h"])
+                                    "novakms_usage.h", "novakms_children.h"])
 def test_the_header_alone_compiles_as_c_and_cpp(pkg_config, tmp_path, header):
     source = "#include <%s>\nint main(void) { return novakms_version() == 0; }\n" % header
     compile_with(tmp_path, source, static(pkg_config))

@@ -1,5 +1,5 @@
 nova_module(libnovakms
-  SOURCES call.c client.c defaults.c dev.c idempotency.c identity.c key_ops.c members.c ops.c policy.c
+  SOURCES call.c children.c client.c defaults.c dev.c idempotency.c identity.c key_ops.c members.c ops.c policy.c
           proxy.c raw.c result.c screen.c servers.c statement.c trust.c
   MODULES base crypto attestation formats odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
@@ -78,7 +78,7 @@ configure_file(novakms.pc.in novakms.pc @ONLY)
 
 install(TARGETS novakms LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
 install(FILES ${archive} DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
-install(FILES novakms.h novakms_generations.h novakms_keys.h novakms_usage.h
+install(FILES novakms.h novakms_children.h novakms_generations.h novakms_keys.h novakms_usage.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT sdk)
 install(FILES ${gen}/frame.pb-c.h ${gen}/keys.pb-c.h ${gen}/kms.pb-c.h ${gen}/node.pb-c.h ${gen}/reasons.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/novakms/v1 COMPONENT sdk)

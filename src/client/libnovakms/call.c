@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
+#include "libnovakms/children.h"
 #include "libnovakms/client.h"
 #include "libnovakms/idempotency.h"
 #include "libnovakms/raw.h"
@@ -365,6 +366,14 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
             .executed = RPC_ANSWERED,
         };
         on_failure(call, &ignored);
+        return;
+    }
+    if (message == NULL && client_child_is_unsupported(call->request, &outcome->status)) {
+        static const struct rpc_outcome refused = {
+            .status = { .code = STATUS_UNIMPLEMENTED, .text = "it has no child keys" },
+            .executed = RPC_ANSWERED,
+        };
+        on_failure(call, &refused);
         return;
     }
     choose_preferred(call, outcome);

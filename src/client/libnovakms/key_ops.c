@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls of novakms_keys.h: converts their arguments to generated requests, and generated responses
  * to public results, as ops.c does for novakms.h. */
-#include "libnovakms/novakms_keys.h"
+#include "crypto/child_name.h"
+#include "libnovakms/novakms_children.h"
 #include "libnovakms/ops.h"
 #include "novakms/v1/keys.pb-c.h"
 
@@ -402,8 +403,10 @@ static bool read_public_key(struct client_result *r, const ProtobufCMessage *in,
                             struct novakms_stamp *highest) {
     (void)highest;
     const Novakms__V1__GetPublicKeyResponse *m = (const Novakms__V1__GetPublicKeyResponse *)in;
-    if (m->kms_registry.len != NOVAKMS_WALLET_BYTES || strlen(m->name) >= NOVAKMS_NAME_BYTES ||
-        m->public_key.len == 0 || m->public_key.len > NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
+    const bool is_long = strlen(m->name) >= NOVAKMS_NAME_BYTES;
+    if (m->kms_registry.len != NOVAKMS_WALLET_BYTES ||
+        (is_long && !child_name_is_key(span_str(m->name))) || m->public_key.len == 0 ||
+        m->public_key.len > NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
         m->signature.len != NOVAKMS_SIGNATURE_BYTES) {
         return reject(r, "the node's response has a malformed statement");
     }
@@ -418,7 +421,7 @@ static bool read_public_key(struct client_result *r, const ProtobufCMessage *in,
                                      .version = m->version,
                                      .public_key_len = m->public_key.len };
     take_wallet(s->kms_registry, m->kms_registry);
-    text_copy(m->name, s->name, sizeof(s->name));
+    text_copy(is_long ? NOVAKMS_NAME_OMITTED : m->name, s->name, sizeof(s->name));
     memcpy(s->public_key, m->public_key.data, m->public_key.len);
     memcpy(s->signature, m->signature.data, sizeof(s->signature));
     r->public.statement = s;

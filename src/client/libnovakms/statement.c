@@ -6,10 +6,11 @@
 #include "base/text.h"
 #include "crypto/generation.h"
 #include "formats/public_key.h"
+#include "libnovakms/novakms_children.h"
 #include "libnovakms/novakms_generations.h"
-#include "libnovakms/novakms_keys.h"
 
 _Static_assert(NOVAKMS_NAME_BYTES == NAMED_KEY_NAME_BYTES_MAX + 1, "the same names");
+_Static_assert(NOVAKMS_CHILD_NAME_BYTES == CHILD_NAME_BYTES_MAX + 1, "the same children");
 _Static_assert(NOVAKMS_PUBLIC_KEY_BYTES_MAX == NAMED_KEY_PUBLIC_BYTES_MAX, "the same keys");
 _Static_assert(NOVAKMS_GENERATION_MAX == GENERATION_MAX, "the same generations");
 
@@ -25,12 +26,18 @@ static RC refuse(struct status *why, enum status_code code, const char *text) {
     return ERR(INVALID);
 }
 
-/* A program may have filled in the statement itself, so every length is checked. */
-static RC import(const struct novakms_statement *in, struct public_key_statement *out,
-                 struct status *why) {
+static bool omits_name(const struct novakms_statement *statement) {
+    return strncmp(statement->name, NOVAKMS_NAME_OMITTED, sizeof(statement->name)) == 0;
+}
+
+/* A program may have filled in the statement itself, so every length is checked. long_name replaces an omitted
+ * name. */
+static RC import(const struct novakms_statement *in, struct span long_name,
+                 struct public_key_statement *out, struct status *why) {
+    const struct span name = { (const uint8_t *)in->name, strnlen(in->name, sizeof(in->name)) };
     const struct named_key_id id = {
         .app_id = in->app_id,
-        .name = { (const uint8_t *)in->name, strnlen(in->name, sizeof(in->name)) },
+        .name = omits_name(in) ? long_name : name,
         .type = (enum named_key_type)in->type,
         .generation = in->generation,
         .version = in->version,
@@ -63,7 +70,8 @@ enum novakms_code novakms_statement_verify(const struct novakms_statement *state
                                            char error[NOVAKMS_TEXT_BYTES]) {
     struct public_key_statement imported = { 0 };
     struct status why = { 0 };
-    struct rc rc = import(statement, &imported, &why);
+    struct rc rc =
+        import(statement, span_str(args->name == NULL ? "" : args->name), &imported, &why);
     if (rc.err == E_OK) {
         rc = verify(&imported, args, &why);
     }
@@ -89,7 +97,8 @@ enum novakms_code novakms_statement_read(struct novakms_span json,
                                            .version = in.version,
                                            .public_key_len = public_key_of(&in).len };
         memcpy(out->kms_registry, in.kms_registry.bytes, sizeof(out->kms_registry));
-        memcpy(out->name, in.name, sizeof(out->name));
+        text_copy(strlen(in.name) < sizeof(out->name) ? in.name : NOVAKMS_NAME_OMITTED, out->name,
+                  sizeof(out->name));
         memcpy(out->public_key, in.key, sizeof(out->public_key));
         memcpy(out->signature, in.signature.bytes, sizeof(out->signature));
     }
@@ -112,7 +121,11 @@ static RC format(const struct novakms_statement *in, enum novakms_key_form form,
                  struct status *why) {
     struct public_key_statement statement = { 0 };
     struct public_key_texts texts = { 0 };
-    TRY(import(in, &statement, why));
+    if (form == NOVAKMS_KEY_FORM_STATEMENT && omits_name(in)) {
+        return refuse(why, STATUS_INVALID_ARGUMENT,
+                      "The statement's name has more than 128 bytes; use novakms_statement_write.");
+    }
+    TRY(import(in, SPAN_LIT("unused"), &statement, why)); /* The other forms have no name. */
     const struct rc rc = public_key_format(statement.type, public_key_of(&statement), &texts);
     ASSERT(rc.err == E_OK); /* import has checked the key. */
     switch (form) {
@@ -140,5 +153,26 @@ enum novakms_code novakms_statement_format(const struct novakms_statement *state
     struct status why = { 0 };
     text[0] = '\0';
     const struct rc rc = format(statement, form, text, &why);
+    return finish(rc, &why, error);
+}
+
+static RC write_json(const struct novakms_statement *in, const char *name, char *text,
+                     struct status *why) {
+    struct public_key_statement statement = { 0 };
+    uint8_t bytes[CHILD_NAME_BYTES_MAX] = { 0 };
+    struct writer plain = { bytes, 0, sizeof(bytes) };
+    if (name == NULL || child_name_drop_selector(span_str(name), &plain).err != E_OK) {
+        return refuse(why, STATUS_INVALID_ARGUMENT, "The name is missing or too long.");
+    }
+    TRY(import(in, writer_span(&plain), &statement, why));
+    return format_json(&statement, text, why);
+}
+
+enum novakms_code novakms_statement_write(const struct novakms_statement *statement,
+                                          const char *name, char text[NOVAKMS_STATEMENT_TEXT_BYTES],
+                                          char error[NOVAKMS_TEXT_BYTES]) {
+    struct status why = { 0 };
+    text[0] = '\0';
+    const struct rc rc = write_json(statement, name, text, &why);
     return finish(rc, &why, error);
 }

@@ -1,5 +1,5 @@
 nova_module(crypto
-  SOURCES aes_gcm.c age.c bech32.c eip1559.c envelope.c envelope_cipher.c eth.c generation.c kdf.c keccak.c
+  SOURCES aes_gcm.c age.c bech32.c child_name.c eip1559.c envelope.c envelope_cipher.c eth.c generation.c kdf.c keccak.c
     named_key.c named_key_id.c p256.c random.c rlp.c shamir.c x25519.c xaes.c
   MODULES base
   LIBRARIES MbedTLS::mbedcrypto Nettle::Nettle Secp256k1::Secp256k1 Sodium::Sodium Threads::Threads)

@@ -5,6 +5,7 @@
 #include <nettle/sha2.h>
 #include <sodium.h>
 
+#include "crypto/child_name.h"
 #include "crypto/eth.h"
 #include "crypto/p256.h"
 #include "crypto/x25519.h"
@@ -83,7 +84,7 @@ static RC derive(const struct kdf_app *app, const struct named_key_id *id, struc
 RC named_key_derive(const struct kdf_app *app, const struct named_key_id *id,
                     struct named_key *out) {
     named_key_close(out);
-    ENSURE(named_key_is_name(id->name) && named_key_is_type(id->type), INVALID);
+    ENSURE(child_name_is_key(id->name) && named_key_is_type(id->type), INVALID);
     return derive(app, id, out);
 }
 
@@ -114,7 +115,7 @@ static RC write_binding(const struct named_key_cipher *cipher, struct writer *ou
 /* Returns the cipher's additional data, in the scratch buffer. It starts with the header. */
 static struct span binding(const struct named_key_cipher *cipher) {
     ASSERT(cipher->key->type == NAMED_KEY_XAES_256_GCM);
-    ASSERT(cipher->id->name.len <= NAMED_KEY_NAME_BYTES_MAX);
+    ASSERT(cipher->id->name.len <= CHILD_NAME_BYTES_MAX);
     struct writer w = { cipher->scratch, 0, NAMED_KEY_SCRATCH_BYTES + cipher->associated_data.len };
     const struct rc rc = write_binding(cipher, &w);
     ASSERT(rc.err == E_OK);

@@ -4,6 +4,7 @@
  * which keys exist and which versions are enabled. Any thread; several threads may use one key. */
 #pragma once
 
+#include "crypto/child_name.h"
 #include "crypto/kdf.h"
 #include "crypto/named_key_id.h"
 #include "crypto/xaes.h"
@@ -13,7 +14,7 @@
 #define NAMED_KEY_BODY_OFFSET (NAMED_KEY_HEADER_BYTES + XAES_NONCE_BYTES)
 #define NAMED_KEY_OVERHEAD_BYTES (NAMED_KEY_BODY_OFFSET + XAES_TAG_BYTES)
 /* The header, the app id, and the name with its length. */
-#define NAMED_KEY_SCRATCH_BYTES (NAMED_KEY_HEADER_BYTES + 8 + 1 + NAMED_KEY_NAME_BYTES_MAX)
+#define NAMED_KEY_SCRATCH_BYTES (NAMED_KEY_HEADER_BYTES + 8 + 1 + CHILD_NAME_BYTES_MAX)
 #define NAMED_KEY_DIGEST_BYTES 32u
 #define NAMED_KEY_SIGNATURE_BYTES_MAX 65u
 

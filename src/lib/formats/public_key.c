@@ -100,7 +100,7 @@ RC public_key_format(enum named_key_type type, struct span key, struct public_ke
 
 RC public_key_statement_set(struct public_key_statement *statement, const struct named_key_id *id,
                             struct span key) {
-    ENSURE(named_key_is_name(id->name) && id->version != 0 && is_key_of(id->type, key), MALFORMED);
+    ENSURE(child_name_is_key(id->name) && id->version != 0 && is_key_of(id->type, key), MALFORMED);
     statement->generation = id->generation;
     statement->app_id = id->app_id;
     statement->type = id->type;

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "base/status.h"
+#include "crypto/child_name.h"
 #include "crypto/eth.h"
 #include "crypto/named_key_id.h"
 
@@ -33,7 +34,7 @@ struct public_key_statement {
     struct wallet kms_registry;
     uint32_t generation;
     uint64_t app_id;
-    char name[NAMED_KEY_NAME_BYTES_MAX + 1];
+    char name[CHILD_NAME_BYTES_MAX + 1];
     enum named_key_type type;
     uint32_t version;
     uint8_t key[NAMED_KEY_PUBLIC_BYTES_MAX]; /* named_key_public_len(type) bytes. */

@@ -75,7 +75,7 @@ static RC read_id(struct members *in, struct named_key_id *out) {
     out->generation = (uint32_t)number;
     TRY(read_number(in, "app_id", UINT64_MAX, &out->app_id));
     out->name = read_text(in, "name");
-    ENSURE(named_key_is_name(out->name), MALFORMED);
+    ENSURE(child_name_is_key(out->name), MALFORMED);
     TRY(named_key_type_parse(read_text(in, "type"), &out->type));
     TRY(read_number(in, "version", UINT32_MAX, &number));
     ENSURE(number != 0, MALFORMED);

@@ -4,7 +4,8 @@
 
 #include <stdio.h>
 
-/* Returns the request's `name`, with its selector but no type. An invalid name is left out: it may be a misplaced secret. */
+/* Returns the request's `name`, with its selector but no type or context. An invalid name is left out: it may
+ * be a misplaced secret. */
 static struct span name_of(const ProtobufCMessage *request) {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "name");
@@ -14,8 +15,8 @@ static struct span name_of(const ProtobufCMessage *request) {
         return SPAN_EMPTY;
     }
     memcpy(&name, (const uint8_t *)request + field->offset, sizeof(name));
-    const struct span stem = { (const uint8_t *)name, strcspn(name, "@") };
-    const size_t selector_len = strcspn(name + stem.len, "/");
+    const struct span stem = { (const uint8_t *)name, strcspn(name, "@#") };
+    const size_t selector_len = strcspn(name + stem.len, "/#");
     const bool is_valid = selector_len <= 3 + 2 * NAMED_KEY_PUBLIC_BYTES_MAX &&
                           strspn(name + stem.len, "@x0123456789abcdefABCDEF") == selector_len;
     return is_valid && named_key_is_name(stem) ? (struct span){ stem.ptr, stem.len + selector_len }

@@ -21,6 +21,7 @@ struct locked {
     bool has_signer;
     uint32_t signer_generation;
     struct named_key signer;
+    struct keys_named_key child; /* Overwritten by each use of a child key. */
     struct entry entries[];
 };
 
@@ -82,10 +83,22 @@ static RC fill(struct keys_named *keys, struct entry *entry, const struct named_
     return named_key_derive(app, id, &entry->value.key);
 }
 
+static RC derive_child(struct keys_named *keys, const struct named_key_id *id,
+                       struct keys_named_key *out) {
+    const struct kdf_app *app = NULL;
+    TRY(keys_apps_derive(keys->apps, id->app_id, id->generation, &app));
+    secret_wipe(out, sizeof(*out));
+    return named_key_derive(app, id, &out->key);
+}
+
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out) {
     struct locked *locked = use_memory(keys);
     ENSURE(locked != NULL, NOMEM);
+    if (child_name_has_context(id->name)) {
+        *out = &locked->child;
+        return derive_child(keys, id, *out);
+    }
     const struct siphash_key seed = { id->app_id, id->version };
     struct entry *set = &locked->entries[siphash(&seed, id->name) % keys->set_count * WAY_COUNT];
     struct entry *entry = &set[0];

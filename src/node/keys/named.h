@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A worker's cache of named keys (crypto/named_key.h), in locked memory. Deriving a signing key costs about
  * as much as a signature. The cache holds key material only: whether a key may be used is decided for each
- * call. One owner thread. */
+ * call. Child keys are derived for every use: they would evict other keys, and the response time would reveal
+ * which users are active. One owner thread. */
 #pragma once
 
 #include "crypto/eth.h"

@@ -33,13 +33,33 @@ static bool take_type(struct key_use *use, struct span *selector) {
     return true;
 }
 
+static enum service_outcome fail_child_name(struct service_call *call) {
+    status_set(&call->why, STATUS_INVALID_ARGUMENT, "name: a child key is " CHILD_NAME_RULE);
+    return SERVICE_FAILED;
+}
+
+/* Joins the name and the context that surround a child's selector. */
+static enum service_outcome join_child(struct key_use *use) {
+    struct writer name = { arena_take(use->call->arena, CHILD_NAME_BYTES_MAX), 0,
+                           CHILD_NAME_BYTES_MAX };
+    if (name.ptr == NULL) {
+        return service_fail_internal(use->call, ERR(NOMEM));
+    }
+    if (child_name_drop_selector(use->name, &name).err != E_OK) {
+        return fail_child_name(use->call);
+    }
+    use->name = writer_span(&name);
+    return SERVICE_ANSWERED;
+}
+
 enum service_outcome key_use_take_selector(struct key_use *use) {
-    const uint8_t *at = use->name.len == 0 ? NULL : memchr(use->name.ptr, '@', use->name.len);
+    const struct span head = child_name_parent(use->name);
+    const uint8_t *at = head.len == 0 ? NULL : memchr(head.ptr, '@', head.len);
     if (at == NULL) {
         return SERVICE_ANSWERED;
     }
     const size_t name_len = (size_t)(at - use->name.ptr);
-    struct span selector = { at + 1, use->name.len - name_len - 1 };
+    struct span selector = { at + 1, head.len - name_len - 1 };
     uint64_t generation = 0;
     if (!take_type(use, &selector)) {
         return SERVICE_FAILED;
@@ -52,9 +72,12 @@ enum service_outcome key_use_take_selector(struct key_use *use) {
             "name: @ must be followed by a generation from 0 to 128, or by 0x and a public key");
         return SERVICE_FAILED;
     }
-    use->name.len = name_len;
     use->has_selector = true;
     use->generation = (uint32_t)generation;
+    if (head.len < use->name.len) {
+        return join_child(use);
+    }
+    use->name.len = name_len;
     return SERVICE_ANSWERED;
 }
 
@@ -70,9 +93,12 @@ bool key_use_parse(struct span bytes, struct key_record *out, struct status *why
 }
 
 enum service_outcome key_use_find(struct key_use *use, bool is_fresh) {
-    const struct service_record_id id = { SERVICE_RECORD_KEY, use->name };
+    const struct service_record_id id = { SERVICE_RECORD_KEY, child_name_parent(use->name) };
     struct service_value value = { 0 };
-    if (!service_check_name("name", use->name, &use->call->why)) {
+    if (id.name.len < use->name.len && !child_name_is_key(use->name)) {
+        return fail_child_name(use->call);
+    }
+    if (!service_check_name("name", id.name, &use->call->why)) {
         return SERVICE_FAILED;
     }
     SERVICE_TRY(service_record_read(use->worker, use->call, &id, is_fresh, &value));
@@ -247,6 +273,13 @@ static bool check_reachable(const struct key_use *use, uint32_t version, struct 
 enum service_outcome key_use_select(struct key_use *use, uint32_t version,
                                     struct named_key_id *id) {
     struct status *why = &use->call->why;
+    if (version == 0 && child_name_has_context(use->name)) {
+        status_set(
+            why, STATUS_INVALID_ARGUMENT,
+            "version: is required for a child key, because a rotation would otherwise change "
+            "every child's public key; the first version is 1");
+        return SERVICE_FAILED;
+    }
     SERVICE_TRY(key_use_refresh(use, version, version));
     *id = key_use_id(use, version == 0 ? use->record.newest_version : version);
     return check_reachable(use, id->version, why) &&
@@ -255,23 +288,29 @@ enum service_outcome key_use_select(struct key_use *use, uint32_t version,
                : SERVICE_FAILED;
 }
 
-/* Counts a use of a key's version, with the selector that chose its generation. */
+/* Counts a use of a key's version, with the selector that chose its generation. All children of a key count as
+ * one event, so that they cannot flood the log. */
 static void audit_key(const struct key_use *use, const struct named_key_id *id) {
+    if (use->worker->counter == NULL || use->call->is_unauthenticated) {
+        return;
+    }
+    struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
+    char detail[96];
+    event.name = child_name_parent(id->name);
+    event.number = id->version;
+    const bool is_child = event.name.len < id->name.len;
     /* A rewrap encrypts with the record's generation, whatever the selector. */
-    if (!use->has_selector || id->generation != use->generation) {
-        service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
-    } else if (use->worker->counter != NULL && !use->call->is_unauthenticated) {
-        struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
-        char detail[80];
-        (void)snprintf(detail, sizeof(detail), "selector=%s generation=%" PRIu32 "%s%.16s",
+    if (use->has_selector && id->generation == use->generation) {
+        (void)snprintf(detail, sizeof(detail), "%sselector=%s generation=%" PRIu32 "%s%.16s",
+                       is_child ? "child=yes " : "",
                        use->public_key_hex.len > 0 ? "public_key" : "generation", id->generation,
                        use->is_retyped ? " type=" : "",
                        use->is_retyped ? named_key_type_name(use->type) : "");
-        event.name = id->name;
-        event.number = id->version;
         event.detail = span_str(detail);
-        service_audit_count(use->worker, &event);
+    } else if (is_child) {
+        event.detail = SPAN_LIT("child=yes");
     }
+    service_audit_count(use->worker, &event);
 }
 
 enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,

@@ -12,7 +12,7 @@
 struct key_use {
     struct service_worker *worker;
     struct service_call *call;
-    struct span name; /* Borrowed from the request. */
+    struct span name; /* With a child's context. Borrowed from the request or the call's arena. */
     bool is_found;
     struct key_record record;
     /* From NAME@GENERATION or NAME@0xPUBLIC_KEY: the caller, not the record, selects the generation. */
@@ -39,7 +39,8 @@ enum service_outcome key_use_resolve(struct key_use *use, uint32_t version);
 bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms);
 /* Parses a stored record. */
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why);
-/* Checks the name, and reads the record as service_record_read does. A missing key is no failure. */
+/* Checks the name, and reads its record, or a child's parent's, as service_record_read does. A missing key is no
+ * failure. */
 enum service_outcome key_use_find(struct key_use *use, bool is_fresh);
 /* Like key_use_find, but a missing key is NOT_FOUND. */
 enum service_outcome key_use_read(struct key_use *use, bool is_fresh);
@@ -59,7 +60,7 @@ bool key_use_check_enabled(const struct key_record *record, uint32_t version, st
 /* Returns the identity of a version, in the selector's generation if there is one; it borrows use->name. */
 struct named_key_id key_use_id(const struct key_use *use, uint32_t version);
 /* Refreshes the record if need be, and sets *id to an enabled version that exists, or that a selector names and that
- * may have been lost. 0 is the newest. */
+ * may have been lost. 0 is the newest, or INVALID_ARGUMENT for a child. */
 enum service_outcome key_use_select(struct key_use *use, uint32_t version, struct named_key_id *id);
 /* Sets *out to the material of a version, borrowed until the next call of this function. */
 enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,

@@ -7,6 +7,23 @@
 #include "dispatch/checks.h"
 #include "features/named_keys/key_use.h"
 
+/* Keys cannot be deleted, so new keys leave this fraction of the quota to values, locks and secrets. */
+#define RESERVE_DIVISOR 4u
+/* An app whose values fill the rest may still spend this fraction on keys and secrets. */
+#define ALLOWANCE_DIVISOR 16u
+
+/* Checks the name of a key whose record is to be written. */
+static bool check_own_record(struct span name, struct status *why) {
+    if (child_name_has_context(name)) {
+        status_set(
+            why, STATUS_INVALID_ARGUMENT,
+            "name: a child key has no record; create, rotate or disable the key before the #, "
+            "which affects all its children");
+        return false;
+    }
+    return service_check_name("name", name, why);
+}
+
 /* *out borrows name. */
 static enum service_outcome describe(struct service_call *call, const char *name,
                                      const struct key_record *record, Novakms__V1__KeyInfo **out) {
@@ -220,6 +237,30 @@ static enum service_outcome choose_generation(const struct key_use *use,
     return SERVICE_ANSWERED;
 }
 
+/* Refuses a new key that would use the reserve. A lost key may hold funds, so it must be able to come back: its
+ * public key shows that it has existed, and the app's owner needs no evidence. */
+static enum service_outcome check_room(const struct key_use *use,
+                                       const Novakms__V1__CreateKeyRequest *in) {
+    const struct service_shared *shared = use->worker->shared;
+    const uint64_t quota_bytes = service_kv_cfg(shared->kv)->app_bytes_max;
+    const struct store_usage usage =
+        store_app_usage(service_kv_lock(shared->kv), use->call->caller->app_id);
+    service_kv_unlock(shared->kv, false);
+    const bool is_by_owner = use->call->caller->issued_unix_ms != 0;
+    if (usage.charged_bytes < quota_bytes - quota_bytes / RESERVE_DIVISOR ||
+        usage.internal_bytes < quota_bytes / ALLOWANCE_DIVISOR || in->expected_public_key.len > 0 ||
+        is_by_owner) {
+        return SERVICE_ANSWERED;
+    }
+    status_set(&use->call->why, STATUS_RESOURCE_EXHAUSTED,
+               "the app uses %" PRIu64 " of its %" PRIu64 " bytes (MAX_APP_STORAGE), and the rest "
+               "is reserved for values, locks and secrets, because keys cannot be deleted. Use "
+               "child keys (NAME#CONTEXT) of an existing key, which need no storage. The app's "
+               "owner can still create keys, and expected_public_key brings back a lost key",
+               usage.charged_bytes, quota_bytes);
+    return SERVICE_FAILED;
+}
+
 /* Returns NULL without memory. */
 static struct creation *creation_of(const struct key_use *use,
                                     const Novakms__V1__CreateKeyRequest *in) {
@@ -236,7 +277,7 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
                                         const Novakms__V1__CreateKeyRequest *in,
                                         Novakms__V1__CreateKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
-    if (!check_create(in, &call->why)) {
+    if (!check_create(in, &call->why) || !check_own_record(use.name, &call->why)) {
         return SERVICE_FAILED;
     }
     struct creation *creation = creation_of(&use, in);
@@ -247,6 +288,7 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
     if (call->agreements == NULL) {
         SERVICE_TRY(key_use_find(&use, true));
         SERVICE_TRY(use.is_found ? check_same(&use, in) : choose_generation(&use, creation));
+        SERVICE_TRY(use.is_found ? SERVICE_ANSWERED : check_room(&use, in));
     }
     if (!use.is_found) {
         const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
@@ -348,7 +390,7 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
         .detail = edit->confirms_reuse ? SPAN_LIT("confirm_reuse=yes") : SPAN_EMPTY,
     };
     struct service_record_changed changed = { 0 };
-    if (!service_check_name("name", change.id.name, &call->why)) {
+    if (!check_own_record(change.id.name, &call->why)) {
         return SERVICE_FAILED;
     }
     SERVICE_TRY(service_record_change(worker, call, &change, &changed));

@@ -21,7 +21,7 @@ struct lookup {
     struct rpc_caller *caller;
     enum format format;
     Novakms__V1__GetPublishedKeyRequest request;
-    char name[NAMED_KEY_NAME_BYTES_MAX + 1];
+    char name[CHILD_NAME_BYTES_MAX + 1];
 };
 
 /* ---- Responses ---- */
@@ -99,10 +99,10 @@ static struct span take_until(struct span *text, char separator) {
     return part;
 }
 
-/* URL libraries encode a name's slashes as %2F. */
+/* URL libraries encode a name's slashes as %2F. A child's # arrives as %23. */
 static RC read_name(struct span text, struct lookup *lookup) {
     struct reader r = { text.ptr, text.len };
-    struct writer name = { (uint8_t *)lookup->name, 0, NAMED_KEY_NAME_BYTES_MAX };
+    struct writer name = { (uint8_t *)lookup->name, 0, CHILD_NAME_BYTES_MAX };
     while (r.len > 0) {
         uint8_t byte = 0;
         struct span digits = SPAN_EMPTY;
@@ -113,7 +113,7 @@ static RC read_name(struct span text, struct lookup *lookup) {
         }
         TRY(write_u8(&name, byte));
     }
-    ENSURE(named_key_is_name(writer_span(&name)), MALFORMED);
+    ENSURE(child_name_is_key(writer_span(&name)), MALFORMED);
     lookup->request.name = lookup->name;
     return OK;
 }
@@ -146,7 +146,8 @@ static RC read_request(const struct http_request *request, struct lookup *lookup
         return FAIL(why, INVALID, "the path must be " PATH "APP_ID/NAME");
     }
     if (read_name(path, lookup).err != E_OK) {
-        return FAIL(why, INVALID, "name: must have " NAMED_KEY_NAME_RULE);
+        return FAIL(why, INVALID,
+                    "name: must have " NAMED_KEY_NAME_RULE "; a child key is " CHILD_NAME_RULE);
     }
     for (struct span query = request->query; query.len > 0;) {
         if (read_parameter(take_until(&query, '&'), lookup).err != E_OK) {

@@ -2,6 +2,7 @@
 /* The commands public-key and verify-statement. Every form of a key is computed from its signed bytes. */
 #include <unistd.h>
 
+#include "libnovakms/novakms_children.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
@@ -19,7 +20,7 @@ static enum novakms_key_form form_of(const struct ctl_options *o) {
     return o->format == CTL_FORMAT_ADDRESS ? NOVAKMS_KEY_FORM_ADDRESS : NOVAKMS_KEY_FORM_PEM;
 }
 
-static enum ctl_exit print_statement(const struct ctl_options *o,
+static enum ctl_exit print_statement(const struct ctl_options *o, const char *name,
                                      const struct novakms_statement *statement) {
     if (o->format == CTL_FORMAT_HEX || o->format == CTL_FORMAT_BASE64 ||
         o->format == CTL_FORMAT_RAW) {
@@ -29,7 +30,8 @@ static enum ctl_exit print_statement(const struct ctl_options *o,
     const enum novakms_key_form form = form_of(o);
     char text[NOVAKMS_STATEMENT_TEXT_BYTES];
     struct novakms_result result = { 0 };
-    result.code = novakms_statement_format(statement, form, text, result.text);
+    result.code = o->json ? novakms_statement_write(statement, name, text, result.text)
+                          : novakms_statement_format(statement, form, text, result.text);
     if (result.code != NOVAKMS_OK) {
         return ctl_report(&result);
     }
@@ -47,7 +49,8 @@ enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client
     const enum novakms_code called = o->app_id == 0
                                          ? novakms_get_public_key(client, &own, &result)
                                          : novakms_get_published_key(client, &published, &result);
-    return called == NOVAKMS_OK ? print_statement(o, result->statement) : ctl_report(result);
+    return called == NOVAKMS_OK ? print_statement(o, own.name, result->statement)
+                                : ctl_report(result);
 }
 
 enum ctl_exit ctl_verify_statement(const struct ctl_options *o) {
@@ -63,5 +66,6 @@ enum ctl_exit ctl_verify_statement(const struct ctl_options *o) {
     struct novakms_result result = { 0 };
     result.code = novakms_statement_read((struct novakms_span){ input.bytes, input.len }, &args,
                                          &statement, result.text);
-    return result.code == NOVAKMS_OK ? print_statement(o, &statement) : ctl_report(&result);
+    return result.code == NOVAKMS_OK ? print_statement(o, args.name, &statement)
+                                     : ctl_report(&result);
 }
