@@ -11,6 +11,7 @@ from devnet_chain import ADMIN_KEY
 NEEDED, COUNT = 3, 5
 GIVERS = (1, 3, 5)  # Any three will do.
 FIRST_LIST = "devnet-custodians.txt"
+HOMES = "devnet-homes"  # Holds a working directory for the operator and for each custodian.
 
 
 def key_file(directory: pathlib.Path, number: int) -> pathlib.Path:

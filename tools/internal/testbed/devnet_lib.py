@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import pathlib
+import shutil
 import socket
 import subprocess
 import time
@@ -150,6 +151,7 @@ class Devnet:
                       "call_ms": options.call_ms, "register_after_s": options.register_after,
                       "nodes": [], "past": [], "processes": []}
         devnet_custody.write_owner_key(self.dir)
+        shutil.rmtree(self.dir / devnet_custody.HOMES, ignore_errors=True)  # Their chain is gone.
         if getattr(options, "custodians", False) and "RECOVERY_CUSTODIANS" not in self.state["settings"]:
             listed = devnet_custody.make_custodians(self.dir)
             if getattr(options, "approval", False):
@@ -189,30 +191,37 @@ class Devnet:
     def deploy(self, has_generations: bool, has_safe: bool = False) -> None:
         say("deploying the contracts")
         self.chain.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
-        make = ("make", "--no-print-directory", "-C", str(CONTRACTS),
-                "RPC_URL=" + self.state["rpc_url"])
-        deployed = deployed_addresses(run(*make, "deploy-dev", PRIVATE_KEY=ADMIN_KEY))
-        self.state["nova_app_registry"], self.state["verifier"] = deployed
-        deployed = deployed_addresses(run(*make, "deploy", PRIVATE_KEY=ADMIN_KEY,
-                                          NOVA_APP_REGISTRY_PROXY=deployed[0]))
-        self.state["kms_registry"] = deployed[0]
-        run(*make, "set-app-id", PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=deployed[0],
-            KMS_APP_ID=str(KMS_APP_ID))
-        if has_generations:
-            self.state["kms_generations"], = deployed_addresses(run(
-                *make, "deploy-generations", PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=deployed[0]))
-        if has_safe:
-            self.hand_over_to_safe()
+        self.state["nova_app_registry"], self.state["verifier"] = self.make("deploy-dev")
+        self.deploy_kms(has_generations, has_safe)
         # Until here a block for each transaction: forge looks for receipts only every 7 seconds.
         self.chain.rpc("evm_setIntervalMining", 1)
+
+    def make(self, target: str, **variables: str) -> list[str]:
+        """Runs a target of contracts/Makefile, and returns the addresses that it has deployed."""
+        return deployed_addresses(run(
+            "make", "--no-print-directory", "-C", str(CONTRACTS), "RPC_URL=" + self.state["rpc_url"],
+            target, PRIVATE_KEY=ADMIN_KEY, **variables))
+
+    def deploy_kms(self, has_generations: bool, has_safe: bool) -> None:
+        """Step 1 of docs/operators/deployment.md."""
+        registry, = self.make("deploy", NOVA_APP_REGISTRY_PROXY=self.state["nova_app_registry"])
+        self.state["kms_registry"] = registry
+        self.make("set-app-id", CONTRACT_ADDRESS=registry, KMS_APP_ID=str(KMS_APP_ID))
+        if has_generations:
+            self.state["kms_generations"], = self.make("deploy-generations", CONTRACT_ADDRESS=registry)
+        if has_safe:
+            self.hand_over_to_safe()
+
+    def impersonate(self, address: str) -> None:
+        self.chain.rpc("anvil_impersonateAccount", address)
+        self.chain.rpc("anvil_setBalance", address, hex(10_000 * FUNDS_WEI))
 
     def hand_over_to_safe(self) -> None:
         """The Safe owns KMSRegistry and both apps. The devnet's own commands stand for the platform, and
         impersonate it."""
         safe = devnet_safe.deploy(self.state["rpc_url"], self.dir)
         self.chain.transact(self.state["kms_registry"], "transferOwnership(address)", safe["address"])
-        self.chain.rpc("anvil_impersonateAccount", safe["address"])
-        self.chain.rpc("anvil_setBalance", safe["address"], hex(10_000 * FUNDS_WEI))
+        self.impersonate(safe["address"])
         self.state["safe"] = safe
         self.chain.transact(self.state["kms_registry"], "acceptOwnership()")
         devnet_custody.owner_key(self.dir).unlink()
@@ -284,9 +293,11 @@ class Devnet:
         """So many more, registered and, unless told otherwise, started. own: their `version` on chain
         and their `program`, if these are not the devnet's."""
         last = max((int(n["name"][5:]) for n in self.nodes), default=0)
+        image = self.state.get("version_settings", {}).get(str(own.get("version")), {})
         nodes: list[Node] = [
             {"name": "node-%d" % number, "number": number, "app_id": KMS_APP_ID,
-             "settings": settings or {}, **own} for number in range(last + 1, last + 1 + count)]
+             "settings": {**image, **(settings or {})}, **own}
+            for number in range(last + 1, last + 1 + count)]
         self.way.add(nodes, start)
         return nodes
 
@@ -308,6 +319,16 @@ class Devnet:
     def kill(self, node: Node) -> None:
         self.running(node)
         self.way.kill(node)
+
+    def kill_instances(self, ids: list[int]) -> None:
+        """Kills nodes by their ids in the registry, which novakmsctl prints."""
+        registry = self.state["nova_app_registry"]
+        running = {int(self.chain.call(registry, "getInstanceByWallet(address)", n["wallet"])[1], 16): n
+                   for n in self.nodes if is_running(self.find_process(n["name"]))}
+        if not set(ids) <= set(running):
+            raise Failure("the running instances are %s" % sorted(running))
+        for number in set(ids):
+            self.kill(running[number])
 
     def stop(self, node: Node) -> None:
         self.running(node)
@@ -350,13 +371,16 @@ class Devnet:
 
     def await_node(self, node: Node, limit_s: float, may_need_shares: bool = False) -> None:
         """Waits until the node serves. With may_need_shares it is enough that it waits for custodians,
-        and that all waiting nodes name the same collector."""
+        and that all waiting nodes name the same collector, or that it awaits approval."""
         def collector(other: Node) -> str | None:
             page = self.page(other) or {}
             return page.get("recovery", {}).get("collector") or None
 
         end = time.monotonic() + limit_s
         while (reason := self.unready(node)) is not None:
+            if may_need_shares and "custodians to approve" in reason:
+                say("%s is up: %s" % (node["name"], reason))
+                return
             # A new node may wait for a moment although a member serves, until that member knows it.
             if (may_need_shares and collector(node)
                     and len(set(map(collector, self.nodes)) - {None}) == 1
@@ -408,12 +432,23 @@ class Devnet:
     def platform(self, signature: str, *args: Any) -> None:
         self.chain.transact(self.state["nova_app_registry"], signature, *args)
 
-    def enroll_version(self, app_id: int) -> None:
+    def enroll_version(self, app_id: int, custodians: list[int] | None = None) -> None:
+        """A version of the KMS keeps the custodians of the previous version, unless others are given."""
         app = self.chain.call(self.state["nova_app_registry"], "getApp(uint256)", app_id)[1:]
         version_id = int(app[5], 16) + 1
         self.platform("enrollVersion(uint256,string,bytes32,string)", app_id, "next",
                       self.measurement(app_id, version_id), "devnet")
-        say("version %d is enrolled" % version_id)
+        if app_id == KMS_APP_ID:
+            settings = self.state.setdefault("version_settings", {})
+            settings[str(version_id)] = settings.get(str(version_id - 1), {})
+            if custodians:
+                listed = devnet_custody.make_custodians(self.dir, custodians, "list-%d.txt" % version_id,
+                                                        max(2, len(custodians) // 2 + 1))
+                if self.state.get("has_approval"):
+                    listed.write_text(listed.read_text() + "approval on\n")
+                settings[str(version_id)] = {"RECOVERY_CUSTODIANS": str(listed)}
+        say("version %d is enrolled, with the measurement %s"
+            % (version_id, self.measurement(app_id, version_id)))
 
     def set_app_status(self, app_id: int, status: str) -> None:
         self.platform("setAppStatus(uint256,uint8)", app_id, APP_STATUS.index(status.upper()))

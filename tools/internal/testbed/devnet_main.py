@@ -28,6 +28,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 import devnet_demo  # noqa: E402
 import devnet_disaster  # noqa: E402
+import devnet_env  # noqa: E402
 import devnet_show  # noqa: E402
 from devnet_base import ROOT, Failure, Process, is_running, last_line, program, reap, say  # noqa: E402
 from devnet_chain import APP_STATUS, KMS_APP_ID, SAMPLE_APP_ID  # noqa: E402
@@ -188,9 +189,15 @@ def command_start(net: Devnet, options: Options) -> None:
 def command_add(net: Devnet, options: Options) -> None:
     own = {"program": program(options.build, "nova-kms")} if options.build else {}
     with net.changing():
-        node, = net.add_nodes(1, True, dict(options.set or ()), version=options.version, **own)
-    say("%s is at %s" % (node["name"], node["url"]))
-    net.await_node(node, options.ready_seconds, may_need_shares=True)
+        nodes = net.add_nodes(options.count, True, dict(options.set or ()), version=options.version,
+                              **own)
+    for node in nodes:
+        say("%s is at %s" % (node["name"], node["url"]))
+        net.await_node(node, options.ready_seconds, may_need_shares=True)
+
+
+def numbers(text: str) -> list[int]:
+    return [int(word) for word in text.split(",")]
 
 
 def command_status(net: Devnet, options: Options) -> None:
@@ -226,6 +233,8 @@ Command = tuple[str, str, tuple[Operand, ...], Do]
 NODE: Operand = ("node", {"help": "1, 2, ..., or node-1, ..."})
 FAULTS: tuple[Command, ...] = (
     ("kill", "end a node with SIGKILL", (NODE,), lambda net, o: net.kill(net.node(o.node))),
+    ("kill-instances", "kill nodes by the instance ids that novakmsctl prints",
+     (("ids", {"type": numbers, "help": "such as 2,3"}),), lambda net, o: net.kill_instances(o.ids)),
     ("stop", "end a node with SIGTERM: it hands over what only it has (with --direct)", (NODE,),
      lambda net, o: net.stop(net.node(o.node))),
     ("cut", "cut a node's network: drop its connections, and refuse new ones", (NODE,),
@@ -242,6 +251,8 @@ VERSION: Operand = ("version", {"type": int, "help": "1, 2, ..."})
 INSTANCE: Operand = ("instance", {"help": "node-1, ..., sample, or node-1.1: the first one that "
                                   "node-1 was, before another took its place"})
 STATUS: Operand = ("status", {"choices": [s.lower() for s in APP_STATUS]})
+CUSTODIANS: Operand = ("--custodians", {"type": numbers, "metavar": "N,N,...", "help":
+                                        "another list for the KMS; its threshold is a majority"})
 OPERATIONS: tuple[Command, ...] = (
     ("stop-instance", "stop an instance on chain", (INSTANCE,), lambda net, o: net.platform(
         "stopInstance(address)", net.instance(o.instance)["wallet"])),
@@ -249,8 +260,8 @@ OPERATIONS: tuple[Command, ...] = (
         "failInstance(address)", net.instance(o.instance)["wallet"])),
     ("register-instance", "register an instance that ended again", (INSTANCE, VERSION),
      lambda net, o: net.chain.transact(*net.registration(net.instance(o.instance), o.version))),
-    ("enroll-version", "enroll the next version of an app", (APP,),
-     lambda net, o: net.enroll_version(o.app)),
+    ("enroll-version", "enroll the next version of an app", (APP, CUSTODIANS),
+     changes(lambda net, o: net.enroll_version(o.app, o.custodians))),
     ("deprecate-version", "no new instances of a version", (APP, VERSION),
      lambda net, o: net.platform("deprecateVersion(uint256,uint256)", o.app, o.version)),
     ("revoke-version", "trust no instance of a version", (APP, VERSION),
@@ -263,6 +274,9 @@ OPERATIONS: tuple[Command, ...] = (
      lambda net, o: net.safe.execute_batch(o.file)),
     ("safe-approve", "have the Safe approve a file of novakmsctl --request on chain", (("file", {}),),
      lambda net, o: net.safe.approve_request(o.file)),
+    ("env", "print shell code for following the manual as the operator or a custodian",
+     (("--custodian", {"type": int, "metavar": "N"}),),
+     lambda net, o: devnet_env.show(net, o.custodian)),
     ("show", "what runs where, and commands to paste", (), lambda net, o: devnet_show.show(net)),
 )
 
@@ -297,6 +311,8 @@ def parse(arguments: list[str]) -> Options:
         add_ready(command)
         command.set_defaults(do=command_start, command=name)
     command = commands.add_parser("add-node", help="one more node, registered and started")
+    command.add_argument("--count", type=int, choices=range(1, 10), default=1, metavar="N",
+                         help="how many nodes (1)")
     command.add_argument("--version", type=int, default=1, metavar="N",
                          help="the enrolled version to register it with (1)")
     command.add_argument("--build", metavar="DIR", help="where its nova-kms was built (as the devnet's)")

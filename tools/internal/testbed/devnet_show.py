@@ -44,10 +44,10 @@ def commands(net: Devnet) -> Steps:
     def call(*words: str) -> list[str]:
         return [cast, "call", state["kms_registry"], *words, *rpc]
 
-    steps: Steps = [("step 1.4, the deployment", [call("kmsAppId()"), call("OWNER()")])]
+    steps: Steps = [("step 1, the deployment", [call("kmsAppId()"), call("OWNER()")])]
     if net.nodes:
-        steps.append(("step 5.1, the nodes", pages(net)))
-    steps.append(("step 5.2, the registration",
+        steps.append(("step 5, the nodes", pages(net)))
+    steps.append(("step 5, the registration",
                   [call("isOperator(address)", n["wallet"]) for n in net.nodes] +
                   [call("getOperators()"), call("masterSecretHash()")]))
     if net.nodes:
