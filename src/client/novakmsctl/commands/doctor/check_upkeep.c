@@ -144,8 +144,8 @@ bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         "%" PRIu32 " of %" PRIu32
         " custodians are known to have their share, and a recovery needs %" PRIu32 ". Missing: %s.",
         worst->fetched_count, worst->custodian_count, worst->threshold, worst->awaited);
-    ctl_item_advise(
-        item, "Each of them fetches their share; after a change of the list, into a new folder.");
+    ctl_item_advise(item,
+                    "Each of them fetches their share. Their anchor must accept this version.");
     ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
     return true;
 }
