@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alert rules for a Nova KMS cluster. docs/operators/monitoring.md lists them. The annotation "runbook" is
+# Alert rules for a Nova KMS cluster. docs/operators/monitoring.md has the setup. The annotation "runbook" is
 # the page of this repository that says what to do.
 #
 # severity: critical  page somebody: keys are not served, or the data or the master secret is at risk

@@ -1,0 +1,292 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Counts and runs the commands of four operators' pages, in order, on one cluster with approval on and a
+Safe as the owner. The pages supply every command; the tests supply the platform and the placeholders."""
+import argparse
+import contextlib
+import json
+import re
+import subprocess
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import pytest
+
+from harness import BUILD, DEADLINE_S, ROOT, eventually, plain_environment
+import devnet_env
+import devnet_safe
+from devnet_chain import ADMIN_KEY, CONTRACTS, KMS_APP_ID, Chain, deployed_addresses
+from devnet_custody import FIRST_LIST, HOMES
+from lifecycle_net import SETTINGS, EagerChain, LightDevnet
+from test_doctor import read_until
+
+LIMITS = {"deployment": 15, "upgrade": 8, "runbooks/custodian-leaves": 15, "recovery": 6}
+NOT_RUN = "git ", "crontab "  # They count, but would change this machine.
+CONFIRMED = "novakmsctl (approve|request sign|recovery give|(restore|rotate) .*--submit)"
+FIRST, SECOND = (1, 2, 3, 4, 5), (1, 3, 4, 5, 6)  # The lists of custodians.
+
+
+def commands(page: str) -> list[tuple[str, str]]:
+    """Returns who types each line of the page's sh blocks, and the line."""
+    text = (ROOT / f"docs/operators/{page}.md").read_text().replace("\\\n", "")
+    return [(who or "operator", line.split(" # ")[0].strip())
+            for who, block in re.findall(r"```sh\n(?: *# Each (\w+)\n)?(.*?)\n *```", text, re.S)
+            for line in block.splitlines()]
+
+
+class Reader(LightDevnet):
+    """A devnet whose contracts come from the deployment page, and the people who follow the pages."""
+
+    def __init__(self, directory: str) -> None:
+        super().__init__(directory)
+        self.left: list[tuple[str, str]] = []
+        self.values = {"0xDEPLOYER_KEY": ADMIN_KEY, "APP_ID": str(KMS_APP_ID)}
+        self.exports = ""
+        self.home = self.dir / HOMES / "operator"
+        self.pages_done = 0
+
+    @property
+    def chain(self) -> Chain:
+        return EagerChain(self.state["rpc_url"], super(LightDevnet, self).chain.sender)
+
+    @contextlib.contextmanager
+    def reading(self, page: str) -> Iterator[None]:
+        assert list(LIMITS)[self.pages_done] == page, "the previous page must pass first"
+        self.left = [entry for entry in commands(page) if not entry[1].startswith(NOT_RUN)]
+        yield
+        assert self.left == []
+        self.pages_done += 1
+
+    def take(self, who: str = "operator") -> str:
+        typist, line = self.left.pop(0)
+        assert typist == who, line
+        for name, value in self.values.items():
+            line = re.sub(rf"\b{name}\b", value, line)
+        return line + (" --yes" if re.match(CONFIRMED, line) else "")
+
+    def terminal(self, line: str, custodian: int | None = None) -> dict[str, Any]:
+        print(custodian or "", "$", line)
+        start = devnet_env.enter(self, custodian) if "cluster_file" in self.state else ""
+        start += "" if custodian else self.exports
+        env = plain_environment({})
+        env["PATH"] = f"{BUILD}/bin:{env['PATH']}"
+        return {"args": ["bash", "-ec", f"{start}exec timeout {2 * DEADLINE_S} env {line}"],
+                "env": env, "cwd": self.dir, "text": True,
+                "stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE}
+
+    def run(self, line: str, custodian: int | None = None, status: int | None = 0) -> str:
+        done = subprocess.run(**self.terminal(line, custodian), check=False)
+        print(done.stdout)
+        assert status in (None, done.returncode), line
+        return str(done.stdout)
+
+    def until(self, line: str, text: str, custodian: int | None = None) -> str:
+        """Repeats a check, because nodes learn of a change later than this test types."""
+        def look() -> str:
+            printed = self.run(line, custodian, None)
+            return printed if text in printed else ""
+        return str(eventually(text, look, every_s=1))
+
+    def type(self, count: int = 1) -> str:
+        return "".join(self.run(self.take()) for _ in range(count))
+
+    def custodians(self, numbers: Iterable[int]) -> None:
+        line = self.take("custodian")
+        for number in numbers:
+            self.run(line.replace("SHARE_TEXT", f"shares/share-{number}.txt"), number)
+
+    def sign(self) -> None:
+        line = self.take("signer")
+        for key in self.safe.key_files[1:]:
+            self.run(line.replace("--ledger", "--private-key " + devnet_safe.private_key(key)))
+
+    @contextlib.contextmanager
+    def follow(self) -> Iterator[Iterator[str]]:
+        with subprocess.Popen(**self.terminal(self.take())) as process:
+            try:
+                assert process.stdout is not None
+                yield iter(process.stdout)
+                assert process.wait() == 0
+            finally:
+                process.terminate()
+
+    def check_list(self, name: str) -> None:
+        """Runs the page's check on this list of custodians, and on a damaged copy."""
+        line = self.take().replace("build/bin", f"{BUILD}/bin")
+        listed = self.home / "src/node/keys/custodians.txt"
+        listed.parent.mkdir(parents=True, exist_ok=True)
+        for extra, status in ("", 0), ("age1typo Eve\n", 2):
+            listed.write_text((self.dir / name).read_text() + extra)
+            self.run(line, status=status)
+
+    def as_app(self, words: str) -> str:
+        return self.run(f"novakmsctl {words} --identity {self.dir}/sample.key")
+
+    def deploy_kms(self, has_generations: bool, has_safe: bool) -> None:
+        (self.dir / "contracts").symlink_to(CONTRACTS)
+        self.state["safe"] = devnet_safe.deploy(self.state["rpc_url"], self.dir)
+        self.values.update({"0xOWNER": self.safe.address, "https://sepolia.base.org": self.safe.url,
+                            "0xAPP_REGISTRY": self.state["nova_app_registry"]})
+        self.exports = self.take() + "\n"
+        assert f" RPC_URL={self.safe.url} " in self.exports
+        for field, name in ("kms_registry", "0xKMS_REGISTRY"), ("kms_generations", "0xGENERATIONS"):
+            self.state[field] = self.values[name] = deployed_addresses(self.type())[0]
+        assert "approval on" in self.type(2)
+        data, = re.findall(r"the data `(\w+)`", (ROOT / "docs/operators/deployment.md").read_text())
+        self.safe.execute({"to": self.state["kms_registry"], "value": "0", "data": data})
+        self.impersonate(self.safe.address)
+
+    def write_cluster_file(self) -> None:
+        self.state["cluster_file"] = str(self.dir / "kms.cluster")
+
+    def enroll(self, version: int, options: str = "") -> None:
+        self.save()
+        self.run(f"{ROOT}/tools/devnet --dir {self.dir} enroll-version kms {options}")
+        self.reload()
+        self.values.update({"VERSION": str(version), "0xNEW": self.measurement(KMS_APP_ID, version),
+                            "0xOLD": self.measurement(KMS_APP_ID, version - 1)})
+
+    def deploy_three(self, guide: Iterator[str]) -> None:
+        read_until(guide, "deploy 3 instances")
+        self.values["NEW_URL"] = self.add_nodes(3, version=int(self.values["VERSION"]))[0]["url"]
+
+    def await_new_nodes(self) -> None:
+        for node in self.nodes[-3:]:
+            self.await_node(node, DEADLINE_S)
+
+    def batch(self, name: str = "batch.json") -> Any:
+        """Copies the file, which the guide keeps rewriting, and returns its transactions."""
+        def load() -> Any:
+            text = (self.home / name).read_text() if (self.home / name).exists() else "{}"
+            (self.dir / "loaded.json").write_text(text)
+            return json.loads(text).get("transactions")
+        return eventually(name, load)
+
+    def execute(self, name: str = "batch.json") -> None:
+        self.batch(name)
+        self.safe.execute_batch(self.dir / "loaded.json")
+
+    def retire_three(self, guide: Iterator[str]) -> None:
+        stopped: set[int] = set()
+
+        def next_ids() -> list[int]:
+            ids = [int(tx["data"][10:74], 16) for tx in self.batch()]
+            return ids if stopped.isdisjoint(ids) else []
+        while len(stopped) < 3:
+            read_until(guide, "step: stop")
+            ids = eventually("the next batch", next_ids)
+            self.kill_instances(ids)
+            self.safe.execute_batch(self.dir / "loaded.json")
+            stopped.update(ids)
+        read_until(guide, "step: revoke")
+
+
+@pytest.fixture(scope="module")
+def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
+    made = Reader(str(tmp_path_factory.mktemp("procedures")))
+    yield made
+    if made.state:
+        made.down()
+
+
+@pytest.mark.parametrize("page", LIMITS)
+def test_the_operator_types_few_commands(page: str) -> None:
+    typed = [line for who, line in commands(page) if who == "operator"]
+    assert 0 < len(typed) <= LIMITS[page]
+    assert not re.search(r"[;&|`]|\$\(", "".join(typed))
+
+
+def test_deployment(reader: Reader) -> None:
+    with reader.reading("deployment"):
+        reader.up(argparse.Namespace(
+            build=str(BUILD), direct=True, set=SETTINGS, nodes=1, wires=False, call_ms=0, start=True,
+            register_after=0, together=False, custodians=True, approval=True))
+        reader.values.update(devnet_env.placeholders(reader))
+        reader.run(reader.take("custodian"))  # The key of the custodian who joins later.
+        (reader.home / "key.txt").rename(reader.dir / "custodian-6.key")
+        reader.check_list(FIRST_LIST)
+        reader.await_new_nodes()
+        reader.add_nodes(2)
+        reader.await_new_nodes()
+        assert reader.nodes[0]["wallet"][2:].lower() in reader.type()
+        reader.custodians(FIRST)  # anchor add
+        reader.custodians(FIRST)  # fetch
+        reader.values["0xBACKUP_WALLET"] = reader.type().split()[0]
+        reader.type()
+        reader.sign()
+        reader.type(2)
+        reader.until(reader.take(), "No problem was found")
+    key = reader.as_app("derive disk --kdf nova-v2").strip()
+    reader.as_app(f"put kept {key} --durability quorum")
+
+
+def test_upgrade(reader: Reader) -> None:
+    with reader.reading("upgrade"):
+        reader.enroll(2)
+        with reader.follow() as guide:
+            reader.deploy_three(guide)
+            read_until(guide, "step: awaiting-approval")
+            reader.custodians(FIRST[:3])  # approve
+            reader.await_new_nodes()
+            reader.type(3)
+            reader.retire_three(guide)
+        reader.custodians(FIRST)  # anchor add
+        reader.custodians(FIRST)  # fetch
+        assert "Revoke version 1" in reader.type()
+        reader.execute()
+        reader.custodians(FIRST)  # anchor remove
+        reader.until(reader.take(), "No problem was found")
+
+
+def test_a_custodian_leaves(reader: Reader) -> None:
+    with reader.reading("runbooks/custodian-leaves"):
+        reader.enroll(3, "--custodians " + ",".join(map(str, SECOND)))
+        reader.check_list("list-3.txt")
+        with reader.follow() as guide:
+            reader.deploy_three(guide)
+            read_until(guide, "step: awaiting-approval")
+            reader.custodians(SECOND[:3])  # approve
+            read_until(guide, "step: too-few-shares")
+            reader.custodians(SECOND)  # anchor add
+            reader.custodians(SECOND)  # fetch
+            reader.retire_three(guide)
+        reader.execute()
+        reader.custodians(SECOND[:-1])  # anchor remove
+        reader.until("novakmsctl rotate --status", "no rotation is in progress")
+        reader.type()
+        reader.sign()
+        with reader.follow() as guide:
+            read_until(guide, "voters: 3 of 3")
+            reader.custodians(SECOND)  # fetch
+            reader.execute("rotate.json")
+            assert "Custodian 2" not in "".join(guide)
+        fetch = reader.take("custodian")
+        for number in SECOND:
+            for name in re.findall(r"(?m)^    (\S+)$", reader.until(fetch, "Destroy all", number)):
+                (reader.home.parent / f"custodian-{number}" / name).unlink()
+        reader.custodians(SECOND)  # check
+        assert "generation 1" in reader.type()
+        reader.until(reader.take(), "No problem was found")
+
+
+def test_total_loss(reader: Reader) -> None:
+    with reader.reading("recovery"):
+        for node in reader.nodes[-3:]:
+            reader.kill(node)
+        reader.exports = "unset NOVAKMS_CLUSTER\n" + reader.take() + "\n"
+        reader.values["IDS"], = re.findall(r"--gone ([\d,]+)", reader.run(reader.take(), status=1))
+        with reader.follow() as guide:
+            reader.deploy_three(guide)
+            read_until(guide, "novakmsctl recovery give")
+            for node in reader.nodes[-3:]:
+                reader.await_node(node, DEADLINE_S, may_need_shares=True)
+            reader.custodians(SECOND[2:])
+            read_until(guide, "step: awaiting-restore")
+            reader.type()
+            reader.sign()
+            reader.type()
+            read_until(guide, "step: instance-unreachable")
+            reader.execute()
+            read_until(guide, "step: done")
+        reader.until(reader.take(), "No problem was found")
+    assert reader.as_app("get kept --consistent").split() == reader.as_app(
+        "derive disk --kdf nova-v2").split()
