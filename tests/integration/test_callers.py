@@ -4,7 +4,7 @@
 The expectations come from the manual and the comments in proto/. Never derive them from the node's own
 table, because this is the check of that table. A new method needs a row in RULES.
 
-The tests share one node, which the last test replaces."""
+The tests share one node, which the test of a recovery replaces."""
 import contextlib
 import functools
 import hashlib
@@ -20,9 +20,11 @@ import pytest
 import harness
 from approvals import Custodians
 from chain import ETHER, KMS_APP, SAMPLE_APP, ZERO_ADDRESS, Chain, LiveNode, Odyn, calldata
+from handover import new_key
 from harness import (CHAIN_ID, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, OK, PERMISSION_DENIED,
                      UNAUTHENTICATED, UNAVAILABLE, CallError, Closed, Conn, Wallet, eventually,
                      reason_name)
+from nova_enclave import der_of
 from test_backup import ctl, port_of
 from test_owner import key_file
 
@@ -105,7 +107,7 @@ RULES = {
     **each("ApprovalService", "ListApprovals GetApprovalChallenge", Rule(ANYBODY)),
     "ApprovalService/SubmitApproval": Rule(CUSTODIAN),
 }
-# Only the last test has the state in which these can succeed.
+# Only the test of a recovery has the state in which these can succeed.
 FOR_RECOVERY = "RecoveryService/GiveShare", "RecoveryService/Resume"
 
 # The caller was accepted, whatever the method then thought of the request.
@@ -255,7 +257,8 @@ class World:
             except CallError as error:
                 # rotation.proto asks the caller to repeat while the node reads the registry.
                 is_preparing = name == "RotationService/PrepareRotation" and error.code == UNAVAILABLE
-                if reason_name(error.details.reason) != "CHAIN_CHECK_PENDING" and not is_preparing:
+                reason = reason_name(error.details.reason)
+                if reason != "CHAIN_CHECK_PENDING" and not (is_preparing and reason != "NOT_READY"):
                     raise
                 return []
         return eventually("the node has read the chain", attempt)[0]
@@ -275,22 +278,22 @@ class World:
         if outcome not in allowed:
             self.mismatches.append("%s: %s (%s) is not in %s" % (name, outcome, message, allowed))
 
+    def logged_count(self, detail: str = "") -> int:
+        """The refusals in the audit log whose detail contains that text."""
+        done = ctl(self.node, "audit", "--json", "--kind", "caller", "--identity", self.owner_file)
+        self.events = [json.loads(line) for line in done.stdout.splitlines()]
+        return sum(event["count"] for event in self.events
+                   if event.get("kind") == "caller.refused" and detail in event["detail"])
+
     def check(self) -> None:
         """All outcomes were as expected, and each refusal is in the audit log exactly once."""
-        events: list[Fields] = []
-
-        def logged_count() -> int:
-            done = ctl(self.node, "audit", "--json", "--kind", "caller", "--identity", self.owner_file)
-            events[:] = map(json.loads, done.stdout.splitlines())
-            return sum(event["count"] for event in events if event["kind"] == "caller.refused")
-
         mismatches, self.mismatches = self.mismatches, []
         expected = self.refusal_count
         with contextlib.suppress(AssertionError):  # The next assertions say more.
-            eventually("the refusals are audited", lambda: logged_count() >= expected, every_s=0.5)
-        self.refusal_count = logged_count()
+            eventually("the refusals are audited", lambda: self.logged_count() >= expected, every_s=0.5)
+        self.refusal_count = self.logged_count()
         assert not mismatches, "\n".join(mismatches)
-        assert self.refusal_count == expected, [(e["count"], e.get("detail")) for e in events[-10:]]
+        assert self.refusal_count == expected, self.events[-10:]
 
 
 @pytest.fixture(scope="module")
@@ -385,17 +388,21 @@ def try_signers(world: World, name: str) -> None:
 
 @pytest.mark.parametrize("service", sorted({n.split("/")[0] for n in methods(APP_OWNER, KMS_OWNER)}))
 def test_signers(world: World, service: str) -> None:
+    other_count = world.refusal_count - world.logged_count("no valid signature")
     for name in methods(APP_OWNER, KMS_OWNER):
         if name.startswith(service):
             try_signers(world, name)
     world.check()
+    assert world.logged_count("no valid signature") == world.refusal_count - other_count
 
 
 @pytest.mark.parametrize("name", methods(CUSTODIAN))
 def test_custodians(world: World, name: str) -> None:
+    before = world.logged_count("proof of a custodian")
     world.expect(denied("PROOF_REFUSED"), name, world.custodian_request(name, has_key=False))
     world.expect([(OK, "")], name, world.custodian_request(name, has_key=True))
     world.check()
+    assert world.logged_count("proof of a custodian") == before + 1
 
 
 # --- out of service ---------------------------------------------------------------------------------
@@ -407,11 +414,17 @@ def call_unready(world: World) -> None:
             world.expect(not_ready, name, {}, conn)
         for name in methods(MEMBER):
             world.expect(denied("NOT_A_MEMBER"), name, {}, conn)
-    for name in [*methods(APP_OWNER), "PublicKeyService/GetPublishedKey"]:
-        world.expect(not_ready, name, world.request(name, Signer(world.owners[APP_OWNER])))
-    for name in ("NodeService/GetStatus", "NodeService/ListNodes", "NodeService/GetAttestation",
-                 "RecoveryService/GetRecovery", "RotationService/GetRotation"):
-        world.expect([(OK, "")], name, {})
+    # The rest is refused, unless an operator or a custodian needs it to bring the node back.
+    needed = "GetStatus ListNodes GetAttestation GetRecovery GetChallenge GetRotation".split()
+    for name in [*methods(ANYBODY, APP_OWNER, KMS_OWNER, CUSTODIAN), "RecoveryService/Resume"]:
+        rule = RULES[name]
+        signer = Signer(world.owners.get(rule.who, world.nobody))
+        allowed = [(FAILED_PRECONDITION, "")] if name.endswith("Share") else not_ready
+        if name.split("/")[1] in needed:
+            allowed = ACCEPTED
+        elif rule.operation in ("AbandonRotation", "SkipGenerations"):  # These need only the secret.
+            allowed = [(UNAVAILABLE, "")]
+        world.expect(allowed, name, {} if rule.who == CUSTODIAN else world.request(name, signer))
 
 
 def test_a_node_that_awaits_shares_and_then_a_restore(world: World) -> None:
@@ -441,3 +454,21 @@ def test_a_node_that_awaits_shares_and_then_a_restore(world: World) -> None:
             world.expect([(UNAVAILABLE, "")], "KmsService/" + name, {"key": b"k"}, conn)
     try_signers(world, "RecoveryService/Resume")
     world.check()
+
+
+def test_a_member_that_is_not_admitted(world: World) -> None:
+    wallet, secret_hash = Wallet(), bytes.fromhex(world.chain.secret_hash()[2:])
+    address = world.stack.enter_context(harness.held_address())
+    world.chain.register(wallet.text, KMS_APP, "https://" + address)
+    state = {"state": {"incarnation": b"\1" * 16, "master_secret_hash": secret_hash,
+                       "unix_ms": int(time.time() * 1000)}}
+    unsigned = {"wanted_hash": secret_hash, "nonce": bytes(32),
+                "ephemeral_key": der_of(new_key().public_key())}
+    with world.node.connect_known(wallet) as conn:
+        for name in "Pull", "GetDigest", "Vote":
+            world.expect(denied(""), "PeerService/" + name, state, conn)
+        world.expect(denied(""), "PeerService/FetchMasterSecret", {**state, **unsigned}, conn)
+    assert not world.mismatches
+    # Not the total: until the node had read the registration, it refused the wallet's connections.
+    for detail, count in ("not an admitted member", 3), ("may not have the data", 1):
+        eventually(detail, lambda: world.logged_count(detail) == count, every_s=0.5)
