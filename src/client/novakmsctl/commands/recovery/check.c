@@ -121,7 +121,9 @@ static void check_shares(struct checking *c) {
         const bool is_pending = is_same(&share->text, &offer->pending);
         c->has[OLD_LIST] = c->has[OLD_LIST] && !is_current;
         c->has[NO_PENDING] = c->has[NO_PENDING] && !is_pending;
-        if ((share->is_chosen || is_current || is_pending) && !opens(c, share->path)) {
+        const bool is_needed =
+            is_pending || share->text.generation == c->folder.newest->text.generation;
+        if (is_current ? !opens(c, share->path) : is_needed && share->is_damaged) {
             c->has[UNUSABLE] = true;
         } else if (is_current && !would_give(c)) {
             c->has[CODE] = true;
@@ -181,7 +183,8 @@ static enum ctl_exit examine(struct checking *c, struct ctl_nodes *nodes) {
         check_node(c);
     }
     if (c->folder.newest == NULL) {
-        c->has[NO_SHARE] = true;
+        const bool none_opens = c->folder.count > 0 && c->folder.damaged_count == c->folder.count;
+        c->has[none_opens ? UNUSABLE : NO_SHARE] = true;
         return code;
     }
     const struct rc rc = check_chain(c, nodes, &why);
@@ -267,7 +270,11 @@ enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *
     c->dir = ctl_path(o->operands[0], c->dir_buffer);
     enum ctl_exit code = ctl_key_init(&c->key, o);
     code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &c->key, c->dir) : code;
-    code = code == CTL_DONE ? ctl_folder_init(&c->folder, o, c->dir) : code;
+    code = code == CTL_DONE ? ctl_folder_init(&c->folder, o, &c->key, c->dir) : code;
     code = code == CTL_DONE ? ctl_folder_choose(&c->folder, &o->where.rpc_url, 1) : code;
-    return code == CTL_DONE ? tell(c, examine(c, nodes)) : code;
+    if (code != CTL_DONE && c->folder.newest == NULL) {
+        return code;
+    }
+    const enum ctl_exit examined = examine(c, nodes);
+    return tell(c, examined == CTL_DONE ? code : examined);
 }

@@ -15,6 +15,7 @@
 
 struct listing {
     struct ctl_folder *folder;
+    const struct ctl_key *key;
     struct ctl_cluster named; /* By the options. */
     struct ctl_cluster found;
     bool is_ambiguous;
@@ -36,20 +37,31 @@ static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_pa
             share_path);
         return;
     }
+    listing->is_full = folder->count == SHARE_COUNT_MAX;
+    if (listing->is_full) {
+        return;
+    }
+    struct ctl_folder_share *share = &folder->at[folder->count++];
+    share->text = text;
+    text_copy(share_path, share->path, PATH_MAX);
+    share->is_damaged =
+        !ctl_share_file_open(file, listing->key, share_path) || file->proof.is_altered;
+    if (share->is_damaged) {
+        ctl_warn("warning: %s is skipped: it or its text is damaged, or it is for another key.",
+                 share_path);
+        folder->damaged_count++;
+        return;
+    }
+    share->is_authentic = file->proof.is_whole;
     listing->is_ambiguous = listing->is_ambiguous || ctl_clusters_differ(&cluster, &listing->found);
     if (cluster.kms_app_id != 0) {
         listing->found = cluster;
     }
-    listing->is_full = folder->count == SHARE_COUNT_MAX;
-    if (!listing->is_full) {
-        folder->at[folder->count].text = text;
-        text_copy(share_path, folder->at[folder->count++].path, PATH_MAX);
-    }
 }
 
 enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_options *o,
-                              const char *dir) {
-    struct listing listing = { .folder = folder, .named = ctl_cluster_of_options(o) };
+                              const struct ctl_key *key, const char *dir) {
+    struct listing listing = { .folder = folder, .key = key, .named = ctl_cluster_of_options(o) };
     *folder = (struct ctl_folder){ .at = calloc(SHARE_COUNT_MAX, sizeof(*folder->at)) };
     if (folder->at == NULL) {
         ctl_complain("out of memory.");
@@ -62,7 +74,8 @@ enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_option
         ctl_complain("%s has more than %u shares: move the oldest away.", dir, SHARE_COUNT_MAX);
         return CTL_OTHER;
     }
-    if (listing.is_ambiguous || (folder->count > 0 && listing.found.kms_app_id == 0)) {
+    if (listing.is_ambiguous ||
+        (folder->count > folder->damaged_count && listing.found.kms_app_id == 0)) {
         ctl_complain("the shares in %s name %s. " CTL_OWN_CLUSTER_ADVICE, dir,
                      listing.is_ambiguous ? "several clusters" : "no app");
         return CTL_USAGE;
@@ -118,6 +131,7 @@ static enum ctl_exit ask_servers(struct ctl_folder_share *share, const char *con
         if (rc.err != E_OK) {
             status_complete(&why, rc);
             ctl_complain("%s could not be compared with the chain: %s.", share->path, why.text);
+            share->is_on_chain = false;
             return CTL_UNAVAILABLE;
         }
         if (i > 0 && is_on_chain != share->is_on_chain) {
@@ -133,7 +147,7 @@ static enum ctl_exit ask_servers(struct ctl_folder_share *share, const char *con
 
 static bool is_copy(const struct ctl_folder *folder, size_t idx) {
     const struct share_text *text = &folder->at[idx].text;
-    for (size_t i = 0; i < idx; i++) {
+    for (size_t i = 0; i < folder->count; i++) {
         const struct ctl_folder_share *other = &folder->at[i];
         if (other->is_chosen && other->text.number == text->number &&
             share_text_same_list(&other->text, text)) {
@@ -143,23 +157,42 @@ static bool is_copy(const struct ctl_folder *folder, size_t idx) {
     return false;
 }
 
+/* Chooses among the authentic texts, or among the others. Raises *newest to the generation of its choice. */
+static enum ctl_exit choose_among(struct ctl_folder *folder, bool is_authentic,
+                                  const char *const urls[], size_t url_count, uint32_t *newest) {
+    int64_t unread = -1; /* The newest generation that could not be looked up. */
+    for (size_t i = 0; i < folder->count; i++) {
+        struct ctl_folder_share *share = &folder->at[i];
+        const uint32_t generation = share->text.generation;
+        if (share->is_damaged || share->is_authentic != is_authentic || generation < *newest ||
+            is_copy(folder, i)) {
+            continue;
+        }
+        const enum ctl_exit code = ask_servers(share, urls, url_count);
+        if (code == CTL_PERMISSION) {
+            return code;
+        }
+        unread = code != CTL_DONE && generation > unread ? generation : unread;
+        *newest = share->is_on_chain ? generation : *newest;
+    }
+    for (size_t i = 0; i < folder->count; i++) {
+        struct ctl_folder_share *share = &folder->at[i];
+        if (share->is_on_chain && share->text.generation == *newest && !is_copy(folder, i)) {
+            share->is_chosen = true;
+            folder->newest = share;
+        }
+    }
+    return unread >= *newest ? CTL_UNAVAILABLE : CTL_DONE;
+}
+
 enum ctl_exit ctl_folder_choose(struct ctl_folder *folder, const char *const urls[],
                                 size_t url_count) {
     uint32_t newest = 0;
-    for (size_t i = 0; i < folder->count; i++) {
-        struct ctl_folder_share *share = &folder->at[i];
-        const enum ctl_exit code =
-            share->text.generation < newest ? CTL_DONE : ask_servers(share, urls, url_count);
-        if (code != CTL_DONE) {
-            return code;
-        }
-        newest = share->is_on_chain ? share->text.generation : newest;
+    const enum ctl_exit first = choose_among(folder, true, urls, url_count, &newest);
+    const enum ctl_exit second =
+        first == CTL_PERMISSION ? first : choose_among(folder, false, urls, url_count, &newest);
+    if (second == CTL_PERMISSION) {
+        ctl_folder_close(folder);
     }
-    for (size_t i = 0; i < folder->count; i++) {
-        struct ctl_folder_share *share = &folder->at[i];
-        share->is_chosen =
-            share->is_on_chain && share->text.generation == newest && !is_copy(folder, i);
-        folder->newest = share->is_chosen ? share : folder->newest;
-    }
-    return CTL_DONE;
+    return second == CTL_DONE ? first : second;
 }

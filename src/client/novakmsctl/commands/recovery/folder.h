@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the shares in a custodian's folder that a recovery needs: those of the newest generation on chain, one
- * for each list of custodians. No node has a say. The texts are not authenticated here, so a chosen share still
- * has to pass every check. Functions that return an exit code print any error. One thread. */
+ * for each list of custodians. No node has a say. A text of an older release is not fully authenticated, so it
+ * never displaces one that is. Functions that return an exit code print any error. One thread. */
 #pragma once
 
 #include <limits.h>
@@ -11,7 +11,9 @@
 struct ctl_folder_share {
     struct share_text text;
     char path[PATH_MAX]; /* Of the .age file. */
-    bool is_on_chain;    /* Not looked up once a newer share is found. */
+    bool is_damaged;   /* The key does not open it, or its text was altered. It is never chosen. */
+    bool is_authentic; /* Every line of its text is. */
+    bool is_on_chain;  /* Not looked up once a newer share is found. */
     bool is_chosen;
 };
 
@@ -19,14 +21,16 @@ struct ctl_folder_share {
 struct ctl_folder {
     struct ctl_folder_share *at;
     size_t count;
+    size_t damaged_count;
     const struct ctl_folder_share *newest; /* One of the chosen shares, or NULL. */
 };
 
 /* Lists the shares of the cluster that the options name, or else of the folder's only cluster. There may be none. */
 enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_options *o,
-                              const char *dir);
+                              const struct ctl_key *key, const char *dir);
 void ctl_folder_close(struct ctl_folder *folder);
-/* Reads the chain through each of the servers, which must agree, and marks the shares. */
+/* Reads the chain through each of the servers, which must agree, and marks the shares. CTL_UNAVAILABLE: a share
+ * that may be needed could not be looked up; the others are still marked. Any other error empties the list. */
 enum ctl_exit ctl_folder_choose(struct ctl_folder *folder, const char *const urls[],
                                 size_t url_count);
 

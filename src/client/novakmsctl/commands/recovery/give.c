@@ -547,21 +547,22 @@ static enum ctl_exit give_file(const struct ctl_options *o, struct ctl_nodes *no
 
 /* ---- A folder ---- */
 
-static enum ctl_exit choose_shares(const struct ctl_options *o, const char *dir,
-                                   struct ctl_folder *folder) {
+static enum ctl_exit choose_shares(const struct ctl_options *o, const struct ctl_key *key,
+                                   const char *dir, struct ctl_folder *folder) {
     if (o->text != NULL || o->recovery.without_text || o->recovery.switches_branch) {
         ctl_complain(
             "--text, --without-text and --switch-branch need a share's file, not a folder.");
         return CTL_USAGE;
     }
     enum ctl_exit code =
-        ctl_witnesses_are_distinct(o) ? ctl_folder_init(folder, o, dir) : CTL_USAGE;
+        ctl_witnesses_are_distinct(o) ? ctl_folder_init(folder, o, key, dir) : CTL_USAGE;
     code = code == CTL_DONE ? ctl_folder_choose(folder, o->recovery.chain_rpc, CTL_CHAIN_RPC_COUNT)
                             : code;
     if (code == CTL_DONE && folder->newest == NULL) {
-        ctl_complain("%s has no share, with its text, of a secret that is on chain. To submit "
-                     "another share, name its file. Nothing was given.",
-                     dir);
+        ctl_complain(
+            "%s has no usable share, with its text, of a secret that is on chain. To submit "
+            "another share, name its file. Nothing was given.",
+            dir);
         return CTL_NOT_FOUND;
     }
     return code;
@@ -573,7 +574,7 @@ static enum ctl_exit give_folder(const struct ctl_options *o, struct ctl_nodes *
                                  const struct ctl_key *key, const char *dir,
                                  Novakms__V1__GiveShareResponse *outcome) {
     AUTO(ctl_folder_close) struct ctl_folder folder = { 0 };
-    enum ctl_exit code = choose_shares(o, dir, &folder);
+    enum ctl_exit code = choose_shares(o, key, dir, &folder);
     for (size_t i = 0; i < folder.count && !outcome->is_recovered; i++) {
         AUTO(share_close)
         struct share share = { .path = folder.at[i].path, .folder = dir, .outcome = outcome };
