@@ -138,6 +138,25 @@ def test_a_file_does_not_decide_where_a_share_goes(user):
     assert "your own records" in user.give("--without-text", code=2).stderr
 
 
+def test_nothing_is_signed_for_another_contract_than_the_files(world, user):
+    owner = "--identity", world.cluster.net.dir / "owner.key"
+    for name, words in (("kms_registry", ("permit", ADDRESS, *owner, "--out", "made")),
+                        ("kms_registry", ("permit", ADDRESS, "--request", "made")),
+                        ("kms_registry", ("rotate", "--status")),
+                        ("kms_generations", ("rotate", "--yes", *owner))):
+        user.change(name, ADDRESS)
+        assert f"{name} in the cluster file" in user.run(*words, code=4).stderr
+        assert not (user.home / "made").exists()
+
+
+def test_a_batch_replaces_no_other_file(user):
+    user.run("permit", ADDRESS, "--request", "request")
+    files = user.files()
+    for name in user.file, "request":
+        assert "not replaced" in user.run("rotate", "--status", "--safe-file", name, code=1).stderr
+    assert user.files() == files
+
+
 # --- the folder
 
 @pytest.fixture(scope="module")
@@ -167,6 +186,25 @@ def test_check_needs_an_intact_share_its_key_and_a_threshold(pair):
         damage()
         assert first.check() == ["not_ready", "unusable"]
         first.fetch()
+
+
+def test_a_bad_copy_does_not_hide_a_good_share(world, pair, user):
+    contract = re.compile(world.cluster.net.state["kms_registry"], re.IGNORECASE)
+    for folder in user.shares, user.shares / "list-00000000":
+        shutil.copytree(pair[0].shares, folder)
+    user.anchor("add", world.measurement(1), *user.named)
+    bad = user.share()
+    for damage in (lambda: bad.write_bytes(b"damaged"),
+                   lambda: edit(bad, lambda text: contract.sub(ADDRESS, text)),
+                   lambda: edit(bad, lambda text: without("text-tag", text))):
+        damage()
+        assert "using shares/list-00000000/" in user.give_folder().stderr
+        shutil.copytree(pair[0].shares, user.shares, dirs_exist_ok=True)
+    # Texts of an older release, of which the first names a contract that cannot be read.
+    for share in user.shares.rglob("*.age"):
+        edit(share, lambda text: without("[a-z]+-tag|measurement|approval", text))
+    edit(bad, lambda text: contract.sub(ADDRESS, text))
+    assert "no share is needed" in user.give_folder(code=5).stdout
 
 
 def test_a_folder_of_an_older_release_on_a_new_machine(pair, user):
@@ -233,7 +271,7 @@ def test_folders_recover_the_cluster(world, pair):
     stray = first.shares / "share-1-generation-1-00000000.age"
     for suffix, source in [(end, first.share(1).with_suffix(end)) for end in (".age", ".txt")]:
         shutil.copy(source, stray.with_suffix(suffix))
-    edit(stray, lambda text: text.replace("app-id: ", "app-id: 1"))
+    edit(stray, lambda text: without("text-tag", text).replace("app-id: ", "app-id: 1"))
     assert "several clusters" in first.give_folder(code=2).stderr
     # As after an abandoned rotation, it has the number of the generation on chain.
     edit(stray, lambda text: re.sub("(generation-keccak256: ).{8}", r"\g<1>00000000",

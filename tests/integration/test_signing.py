@@ -61,6 +61,18 @@ def test_one_key_signs_by_program_and_by_request(owned: App) -> None:
             eventually(command, lambda: result in run(*words, *way).stdout, every_s=0.3)
 
 
+def test_a_returned_request_cannot_extend_the_expiry(owned: App) -> None:
+    for command in "secret list", f"permit {Wallet().text} --scope audit --ttl 1d":
+        words = *owned.where, *command.split()
+        submit = *words, "--submit", REQUEST, "--identity", owned.key
+        text = json.loads(run(*words, "--request", REQUEST, "--json").stdout)["text"]
+        assert text in run(*submit).stderr
+        until = text[-10:]
+        REQUEST.write_text(REQUEST.read_text().replace(until, str(int(until) + 86400)))
+        assert "was altered" in run(*submit, code=USAGE).stderr
+        REQUEST.unlink()
+
+
 def test_a_signing_program_gets_words_and_no_shell(owned: App) -> None:
     script = pathlib.Path("my signer")
     script.write_text('#!/bin/sh\nprintf "%s\\n" "$@" > words\ncat > input\necho Confirm on the device\n'

@@ -110,6 +110,22 @@ struct ctl_authorization ctl_authorization_begin(const struct ctl_options *o,
 
 /* ---- Signing ---- */
 
+/* Checks the parts of the texts that a node or a request file has supplied. permit checks its own expiry. */
+static enum ctl_exit check_terms(const struct ctl_authorization *a) {
+    const struct ctl_options *o = a->o;
+    if (!ctl_cluster_file_check(o->cluster.file, wallet_span(&a->app.kms_registry), SPAN_EMPTY)) {
+        return CTL_PERMISSION;
+    }
+    if (o->submitted != NULL && !a->is_stored &&
+        a->until_unix_s > clock_unix_ms() / 1000 + PASS_S_MAX) {
+        ctl_complain("%s expires in more than 2 days, so it was altered, or a clock is wrong. Make "
+                     "a new request.",
+                     o->submit[0]);
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
 /* Only a request needs the chain. Other modes must work during an outage, so they leave the check to the node. */
 static enum ctl_exit find_account(const struct ctl_authorization *a, struct ctl_account *out) {
     const struct ctl_options *o = a->o;
@@ -176,8 +192,8 @@ static enum ctl_exit sign_now(struct ctl_authorization *a, struct ctl_request *r
     const bool uses_key = mode == CTL_SIGN_KEY || (o->names_identity && mode != CTL_SIGN_GIVEN);
     enum ctl_exit code =
         o->submitted == NULL ? CTL_DONE : ctl_request_merge(r, o->submitted, o->submit[0]);
-    for (size_t i = 0; code == CTL_DONE && o->sign_with[0] != NULL && i < ctl_request_count(r);
-         i++) {
+    const bool shows = o->sign_with[0] != NULL || (uses_key && o->submitted != NULL);
+    for (size_t i = 0; code == CTL_DONE && shows && i < ctl_request_count(r); i++) {
         char role[CTL_ROLE_TEXT_BYTES];
         ctl_request_print(stderr, r, i, ctl_authorization_role(a, role));
     }
@@ -200,7 +216,8 @@ bool ctl_authorize(struct ctl_authorization *a, const struct ctl_text *texts, si
                    enum ctl_exit *code) {
     AUTO(ctl_request_close)
     struct ctl_request r = { .issued_unix_ms = a->issued_unix_ms, .until_unix_s = a->until_unix_s };
-    *code = find_account(a, &r.account);
+    *code = check_terms(a);
+    *code = *code == CTL_DONE ? find_account(a, &r.account) : *code;
     for (size_t i = 0; i < count && *code == CTL_DONE; i++) {
         *code = ctl_request_add(&r, texts[i].text);
     }

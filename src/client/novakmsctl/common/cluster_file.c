@@ -148,6 +148,33 @@ RC ctl_cluster_file_compare(const struct ctl_cluster_file *file, const struct cl
     return OK;
 }
 
+static bool contradicts(const struct wallet *entry, struct span address) {
+    return address.len > 0 && !wallet_is_zero(entry) && !span_equal(wallet_span(entry), address);
+}
+
+const char *ctl_cluster_file_mismatch(const struct ctl_cluster_file *file, struct span kms_registry,
+                                      struct span kms_generations) {
+    if (file == NULL) {
+        return NULL;
+    }
+    if (contradicts(&file->kms_registry, kms_registry)) {
+        return "kms_registry";
+    }
+    return contradicts(&file->kms_generations, kms_generations) ? "kms_generations" : NULL;
+}
+
+bool ctl_cluster_file_check(const struct ctl_cluster_file *file, struct span kms_registry,
+                            struct span kms_generations) {
+    const char *entry = ctl_cluster_file_mismatch(file, kms_registry, kms_generations);
+    if (entry != NULL) {
+        ctl_complain("a node names another contract than %s in the cluster file, so this command "
+                     "could act on another cluster. Check the file against your own records, and "
+                     "run `novakmsctl doctor`.",
+                     entry);
+    }
+    return entry == NULL;
+}
+
 bool ctl_cluster_file_apply(struct ctl_options *o) {
     /* Commands copy the options, which borrow their strings for the life of the process. */
     static struct ctl_cluster_file file;

@@ -32,6 +32,14 @@ struct cli_where;
 RC ctl_cluster_file_compare(const struct ctl_cluster_file *file, const struct cli_where *where,
                             struct status *why);
 
+/* Returns the name of the entry that these addresses contradict, or NULL. An empty address and a missing entry
+ * contradict nothing. Accepts NULL for the file. */
+const char *ctl_cluster_file_mismatch(const struct ctl_cluster_file *file, struct span kms_registry,
+                                      struct span kms_generations);
+/* Likewise, but returns false after printing an error if there is a mismatch. */
+bool ctl_cluster_file_check(const struct ctl_cluster_file *file, struct span kms_registry,
+                            struct span kms_generations);
+
 /* --cluster. */
 struct ctl_cluster_source {
     const char *path;

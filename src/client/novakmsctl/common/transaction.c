@@ -154,22 +154,34 @@ static json_t *batch_json(const struct ctl_transaction *txs, size_t count) {
     return json_incref(batch);
 }
 
-static bool holds_transactions(const char *option) {
+enum content { NO_CONTENT, TRANSACTIONS, OTHER_CONTENT };
+
+/* An empty file or batch, a pipe and a device have no content that could be lost. */
+static enum content content_of(const char *option) {
     char buffer[PATH_MAX];
     const char *path = ctl_path(option, buffer);
     struct stat file;
-    if (stat(path, &file) != 0 || !S_ISREG(file.st_mode)) {
-        return false;
+    if (stat(path, &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) {
+        return NO_CONTENT;
     }
     json_auto_t *batch = json_load_file(path, 0, NULL);
     const char *name = json_string_value(json_object_get(json_object_get(batch, "meta"), "name"));
-    return name != NULL && strcmp(name, BATCH_NAME) == 0 &&
-           json_array_size(json_object_get(batch, "transactions")) > 0;
+    if (name == NULL || strcmp(name, BATCH_NAME) != 0) {
+        return OTHER_CONTENT;
+    }
+    return json_array_size(json_object_get(batch, "transactions")) > 0 ? TRANSACTIONS : NO_CONTENT;
 }
 
 enum ctl_exit ctl_transactions_write(const struct ctl_options *o, const struct ctl_transaction *txs,
                                      size_t count) {
-    if (o->safe_file == NULL || (count == 0 && !holds_transactions(o->safe_file))) {
+    const enum content content = o->safe_file == NULL ? NO_CONTENT : content_of(o->safe_file);
+    if (content == OTHER_CONTENT) {
+        ctl_complain("%s is not an earlier batch, so it is not replaced; give --safe-file another "
+                     "name.",
+                     o->safe_file);
+        return CTL_OTHER;
+    }
+    if (o->safe_file == NULL || (count == 0 && content == NO_CONTENT)) {
         return CTL_DONE;
     }
     for (size_t i = 1; i < count; i++) {

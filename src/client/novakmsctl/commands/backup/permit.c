@@ -43,6 +43,10 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
         ctl_complain("permit needs a wallet, 0x and 40 hex digits, and a --ttl of at most 90d.");
     } else if (o->signature != NULL && o->until_unix_s == 0) {
         ctl_complain("--signature needs --until, the number at the end of the signed text.");
+    } else if (o->submitted != NULL && out->until_unix_s > now_unix_s + span_s) {
+        ctl_complain("%s is for a longer permission than --ttl allows. If you did not request "
+                     "that, it was altered; make a new request.",
+                     o->submit[0]);
     } else if (out->until_unix_s < now_unix_s ||
                out->until_unix_s - now_unix_s > PERMISSION_S_MAX) {
         ctl_complain("--until must be a time in Unix seconds within the next 90 days.");

@@ -59,6 +59,16 @@ static bool check_options(const struct ctl_options *o) {
 
 /* ---- Asking and showing ---- */
 
+/* Texts and transactions take their addresses from this response. */
+static enum ctl_exit check_contracts(const struct run *run) {
+    const Novakms__V1__GetRotationResponse *view = run->state.view;
+    const struct span registry = { view->kms_registry.data, view->kms_registry.len };
+    const struct span generations = { view->generations_contract.data,
+                                      view->generations_contract.len };
+    return ctl_cluster_file_check(run->o->cluster.file, registry, generations) ? CTL_DONE
+                                                                               : CTL_PERMISSION;
+}
+
 /* Updates run->state, which is not usable after an error. */
 static enum ctl_exit survey(struct run *run) {
     if (run->nodes->count == 0) {
@@ -71,7 +81,7 @@ static enum ctl_exit survey(struct run *run) {
     }
     ctl_nodes_ask_rotation(run->nodes);
     if (ctl_rotation_judge(run->nodes, &run->state)) {
-        return CTL_DONE;
+        return check_contracts(run);
     }
     for (size_t i = 0; i < run->nodes->count; i++) {
         const struct ctl_answer *answer = &run->nodes->at[i].rotation;
