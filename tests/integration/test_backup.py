@@ -15,7 +15,9 @@ from collections.abc import Iterator
 
 import pytest
 
+import aws_port
 import harness
+from agent_process import Agent
 from chain import SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, calldata
 from harness import NOT_FOUND, UNAVAILABLE, Node, Wallet, fails, program
 from test_recovery import Custodian, join, recovery_of
@@ -25,6 +27,7 @@ DONE, OTHER, USAGE, _, PERMISSION = range(5)
 WALLET_KEY = b"wallet/eth/app/main/private_key"
 Done = subprocess.CompletedProcess[str]
 VALUES = {b"key-%d" % i: b"value %d of the test" % i * 40 for i in range(400)}
+BELONGINGS = aws_port.Belongings()
 
 
 def find(pattern: str, text: str) -> str:
@@ -80,6 +83,21 @@ def sign(chain: Chain, shown: str) -> str:
     return str(chain.rpc("eth_sign", chain.owner, "0x" + text.encode().hex()))
 
 
+def check_aws_keys(cluster: Cluster, node: LiveNode, directory: pathlib.Path) -> None:
+    """The first call creates two named keys. Each call rotates both."""
+    identity = directory / "app.key"
+    identity.touch(0o600)
+    identity.write_text(cluster.caller.key.hex())
+    with Agent("--server", "127.0.0.1:%d" % port_of(node), "--server-wallet", node.odyn.wallet,
+               "--identity", identity, "--aws-kms-port=0", "--key=cards=xaes-256-gcm",
+               "--key=wallet=secp256k1") as agent:
+        port = aws_port.Port(agent)
+        BELONGINGS.check(port)
+        for name in "cards", "wallet":
+            agent.call("KeyService/RotateKey", name=name)
+        BELONGINGS.check(port)
+
+
 @pytest.fixture(scope="module")
 def custodians(tmp_path_factory: pytest.TempPathFactory) -> list[Custodian]:
     directory = tmp_path_factory.mktemp("custodians")
@@ -116,6 +134,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
             kms.call("Put", key=name, value=value)
         kms.call("Delete", key=b"key-0")
         kms.call("Put", key=WALLET_KEY, value=b"the backup's wallet")
+        check_aws_keys(cluster, node, tmp_path_factory.mktemp("app"))
         key, wallet = taker
         file = directory / "backup"
         shown = ctl(node, "permit", wallet, "--ttl", "30d").stdout
@@ -124,7 +143,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
         permission.write_text("%s %s\n" % (until, sign(chain, shown)))
         done = ctl(node, "backup", file, "--identity", key, "--permission", permission)
         assert done.returncode == DONE, done.stderr
-        assert re.search(r"1 app, 400 records, \d+ KiB$", done.stdout), done.stdout
+        assert re.search(r"1 app, 402 records, \d+ KiB$", done.stdout), done.stdout
         kms.call("Put", key=b"later", value=b"lost")
     assert [path.name for path in sorted(directory.iterdir())] == ["backup", "permission"]
     return file
@@ -167,7 +186,7 @@ def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluste
         done = ctl(node, *words, "--signature", signature, "--yes", port=wire.port)
         assert done.returncode == DONE and done.stdout == "1 record restored\n", done.stderr
         assert wire.has_cut
-        assert "1 app, 400 records" in done.stderr
+        assert "1 app, 402 records" in done.stderr
         assert kms.call("Get", key=b"key-1").value == VALUES[b"key-1"]
         assert kms.call("Get", key=b"key-2").value == b"changed"
         with fails(NOT_FOUND):
@@ -205,7 +224,7 @@ def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custo
     with second.connect_known(cluster.caller) as kms, fails(UNAVAILABLE, "restore a backup"):
         kms.call("Get", key=b"key-1")
     shown = ctl(first, "restore", backup).stdout
-    assert ":records=400:app=all:hold=%s:" % recovery_of(first).hold_id.hex() in shown
+    assert ":records=402:app=all:hold=%s:" % recovery_of(first).hold_id.hex() in shown
     signature = sign(chain, shown)
     data, damaged = backup.read_bytes(), backup.parent.parent / "damaged"
     damaged.write_bytes(data[:1000] + bytes([data[1000] ^ 1]) + data[1001:])
@@ -213,7 +232,7 @@ def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custo
     assert done.returncode == USAGE and "the backup is damaged" in done.stderr, done.stderr
     assert recovery_of(first).held_data.records == 0
     done = ctl(first, "restore", backup, "--signature", signature, "--yes")
-    assert done.returncode == DONE and done.stdout == "400 records restored\n", done.stderr
+    assert done.returncode == DONE and done.stdout == "402 records restored\n", done.stderr
     for node in (first, second):
         node.eventually("it serves data", lambda n=node: not recovery_of(n).is_data_held)
         with node.connect_known(cluster.caller) as kms:
@@ -251,6 +270,11 @@ def test_a_wallet_deleted_just_after_a_recovery_is_restored(chain: Chain, cluste
         done = ctl(second, *words, "--signature", sign(chain, ctl(second, *words).stdout))
         assert done.stdout == "1 record restored\n", done.stderr
         assert kms.call("GetLatest", key=WALLET_KEY).value == b"the backup's wallet"
+
+
+def test_aws_kms_clients_keep_addresses_and_blobs(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    assert BELONGINGS.blobs
+    check_aws_keys(cluster, cluster.nodes[1], tmp_path)
 
 
 def test_a_signature_works_on_one_node_only(chain: Chain, cluster: Cluster,

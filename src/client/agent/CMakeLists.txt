@@ -1,7 +1,7 @@
 nova_module(agent
-  SOURCES app_wallet.c application.c listeners.c options.c parent.c platform.c platform_http.c
-    platform_port.c relay.c secrets.c serve.c sign_request.c upstream.c
-  MODULES options libnovakms platform http rpc net identity wire crypto base
+  SOURCES app_wallet.c application.c aws.c creation.c http_port.c key_list.c listeners.c options.c
+    parent.c platform.c platform_http.c relay.c secrets.c serve.c sign_request.c upstream.c
+  MODULES aws_kms options libnovakms platform http rpc net identity wire crypto base
   LIBRARIES gen_protobuf_c Uv::Uv)
 
 nova_program(novakms-agent SOURCES main.c OLD_FOLDER src/agent)

@@ -170,24 +170,27 @@ RC agent_listeners_restore(struct agent_listeners *listeners, struct status *why
     return open_socket(listeners, why);
 }
 
-static RC open_port(const struct agent_port *port, const char *name, int *fd, struct status *why) {
+static RC open_port(const struct agent_port *port, const char *name,
+                    struct agent_listeners *listeners, enum agent_listener listener,
+                    struct status *why) {
     if (port->is_wanted) {
-        uint16_t bound = 0;
-        TRY(listen_open("127.0.0.1", port->number, fd, &bound, why));
+        TRY(listen_open("127.0.0.1", port->number, &listeners->fds[listener],
+                        &listeners->ports[listener], why));
         LOG(WARN, "agent.listen",
             "%s=127.0.0.1:%u: every user of this machine gets the application's keys there", name,
-            (unsigned)bound);
+            (unsigned)listeners->ports[listener]);
     }
     return OK;
 }
 
 RC agent_listeners_init(struct agent_listeners *listeners, const struct agent_options *o,
                         struct status *why) {
-    *listeners = (struct agent_listeners){ .fds = { -1, -1, -1 }, .lock_fd = -1, .dir_fd = -1 };
+    *listeners = (struct agent_listeners){ .fds = { -1, -1, -1, -1 }, .lock_fd = -1, .dir_fd = -1 };
     TRY(o->socket == NULL ? choose_path(listeners, o, why) : take_path(listeners, o->socket, why));
     TRY(agent_listeners_restore(listeners, why));
-    TRY(open_port(&o->grpc_port, "grpc", &listeners->fds[AGENT_LISTENER_GRPC], why));
-    TRY(open_port(&o->platform_port, "platform", &listeners->fds[AGENT_LISTENER_PLATFORM], why));
+    TRY(open_port(&o->grpc_port, "grpc", listeners, AGENT_LISTENER_GRPC, why));
+    TRY(open_port(&o->platform_port, "platform", listeners, AGENT_LISTENER_PLATFORM, why));
+    TRY(open_port(&o->aws_port, "aws-kms", listeners, AGENT_LISTENER_AWS, why));
     LOG(INFO, "agent.listen", "socket=%s", listeners->path);
     return OK;
 }

@@ -9,17 +9,23 @@
 
 #include "agent/options.h"
 
-enum agent_listener { AGENT_LISTENER_SOCKET, AGENT_LISTENER_GRPC, AGENT_LISTENER_PLATFORM };
-#define AGENT_LISTENER_COUNT 3
+enum agent_listener {
+    AGENT_LISTENER_SOCKET,
+    AGENT_LISTENER_GRPC,
+    AGENT_LISTENER_PLATFORM,
+    AGENT_LISTENER_AWS
+};
+#define AGENT_LISTENER_COUNT 4
 #define AGENT_PATH_BYTES sizeof(((struct sockaddr_un *)NULL)->sun_path)
 
 struct agent_listeners {
-    int fds[AGENT_LISTENER_COUNT]; /* Non-blocking. -1: not requested. */
-    int lock_fd;                   /* The lock's holder owns the socket's path. */
-    int dir_fd;                    /* See file_hold_directory. */
-    struct stat bound;             /* The socket's file. Zero: not bound. */
-    bool is_temporary;             /* The directory is removed with the socket. */
-    char path[AGENT_PATH_BYTES];   /* Absolute. */
+    int fds[AGENT_LISTENER_COUNT];        /* Non-blocking. -1: not requested. */
+    uint16_t ports[AGENT_LISTENER_COUNT]; /* As bound. 0: not a TCP port. */
+    int lock_fd;                          /* The lock's holder owns the socket's path. */
+    int dir_fd;                           /* See file_hold_directory. */
+    struct stat bound;                    /* The socket's file. Zero: not bound. */
+    bool is_temporary;                    /* The directory is removed with the socket. */
+    char path[AGENT_PATH_BYTES];          /* Absolute. */
     char dir[AGENT_PATH_BYTES];
     char lock_path[AGENT_PATH_BYTES + sizeof(".lock")];
 };

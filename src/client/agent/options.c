@@ -5,6 +5,7 @@
 #include <libraries.h>
 #include <stdio.h>
 
+#include "aws_kms/key.h"
 #include "base/text.h"
 
 #define WAIT_MS_MAX (24ull * 3600 * 1000)
@@ -75,10 +76,18 @@ static const struct cli_option options[] = {
       "given once, with 1 to 256 different names of environment variables other "
       "than " AGENT_SOCKET_VARIABLE,
       "Start COMMAND only with these secrets of the owner in its environment." },
+    { "app-id", "N", NULL, 0, cli_parse_u64, FIELD(app_id), "a positive number",
+      "Refuse to work if the instance is registered under another app." },
+    { "key", "NAME=TYPE", NULL, 0, agent_key_list_parse, FIELD(keys),
+      "NAME=TYPE[,generation=N], for a key pair also [,public][,public-key=HEX], with up to 64 "
+      "different names. TYPE is " NAMED_KEY_TYPE_NAMES,
+      "Create this named key before COMMAND starts. May be repeated." },
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
       "Serve gRPC on 127.0.0.1 too. Any local user can get the keys." },
     { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
       "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Any local user can get the keys." },
+    { "aws-kms-port", "PORT", NULL, 0, parse_port, FIELD(aws_port), PORT_ALLOWED,
+      "Serve the AWS KMS API on 127.0.0.1. Any local user can use the keys of --key." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -131,6 +140,29 @@ static RC check_identity(const struct agent_options *o, struct status *why) {
     return OK;
 }
 
+static RC check_aws_port(const struct agent_options *o, struct status *why) {
+    if (!o->aws_port.is_wanted) {
+        return OK;
+    }
+    if (o->keys.count == 0) {
+        return FAIL(why, INVALID,
+                    "--aws-kms-port serves only the keys that --key NAME=TYPE lists.");
+    }
+    for (size_t i = 0; i < o->keys.count; i++) {
+        if (span_has_prefix(o->keys.at[i].name, SPAN_LIT(AWS_ALIAS_PREFIX))) {
+            return FAIL(why, INVALID,
+                        "write --key without alias/: the key id alias/NAME means the key NAME.");
+        }
+    }
+    if (agent_is_secret(o, AGENT_AWS_VARIABLE) || agent_is_secret(o, "no_proxy") ||
+        agent_is_secret(o, "NO_PROXY")) {
+        return FAIL(why, INVALID,
+                    "--aws-kms-port sets " AGENT_AWS_VARIABLE
+                    ", no_proxy and NO_PROXY; remove them from --secrets-env.");
+    }
+    return OK;
+}
+
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
                        struct status *why) {
     *out = (struct agent_options){ 0 };
@@ -144,11 +176,14 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
         }
     }
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        cli_warn_if_repeated(&line, i, "novakms-agent");
+        if (options[i].parse != agent_key_list_parse) {
+            cli_warn_if_repeated(&line, i, "novakms-agent");
+        }
     }
     if (out->secret_names != NULL && out->command == NULL) {
         return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
     }
+    TRY(check_aws_port(out, why));
     TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
     TRY(cli_where_check(&out->where, why));
     if (out->where.attestation_root != NULL && out->where.measurements == NULL) {

@@ -2,9 +2,11 @@
 /* Parses novakms-agent's command line and environment. One thread. */
 #pragma once
 
+#include "agent/key_list.h"
 #include "options/where.h"
 
 #define AGENT_SOCKET_VARIABLE "NOVAKMS_SOCKET"
+#define AGENT_AWS_VARIABLE "AWS_ENDPOINT_URL_KMS"
 
 #define AGENT_SECRET_COUNT_MAX 256u
 #define AGENT_SECRET_NAME_BYTES 129u /* With its NUL. */
@@ -21,8 +23,11 @@ struct agent_options {
     const char *socket;     /* NULL: not given. */
     uint64_t wait_ms;
     const char *secret_names; /* A list for text_setting and text_next. NULL: not given. */
+    uint64_t app_id;          /* 0: any. */
+    struct agent_key_list keys;
     struct agent_port grpc_port;
     struct agent_port platform_port;
+    struct agent_port aws_port;
     char *const *command; /* NULL-terminated; NULL without an application. */
     bool is_answered;     /* --help or --version was printed; exit now. */
 };

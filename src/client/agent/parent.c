@@ -91,19 +91,31 @@ static void start_agent(struct parent *p) {
     }
 }
 
-static bool lacks_secrets(const struct parent *p) {
-    return p->secrets != NULL && !atomic_load(&p->secrets->is_complete);
+/* Returns what the application must not start without, or NULL if nothing is missing. */
+static const char *missing(const struct parent *p) {
+    if (p->options->app_id != 0 && atomic_load(&p->memory->app_id) == 0) {
+        return "registration under --app-id";
+    }
+    if (p->options->keys.count > 0 && !atomic_load(&p->memory->has_keys)) {
+        return "keys";
+    }
+    return p->secrets != NULL && !atomic_load(&p->secrets->is_complete) ? "secrets" : NULL;
+}
+
+static bool has_requirements(const struct agent_options *o) {
+    return o->app_id != 0 || o->keys.count > 0 || o->secret_names != NULL;
 }
 
 static void start_application(struct parent *p) {
-    if (lacks_secrets(p)) {
-        LOG(ERROR, "agent.wait", "no secrets within --wait: %s is not started",
+    const char *lacking = missing(p);
+    if (lacking != NULL) {
+        LOG(ERROR, "agent.wait", "no %s within --wait: %s is not started", lacking,
             p->options->command[0]);
         p->is_over = true;
         p->exit_code = AGENT_EXIT_NOT_STARTED;
         return;
     }
-    if (p->is_held && p->secrets == NULL) {
+    if (p->is_held && !has_requirements(p->options)) {
         LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway",
             p->options->command[0]);
     }
@@ -112,7 +124,7 @@ static void start_application(struct parent *p) {
     if (child == 0) {
         (void)dup2(p->first_stdout, STDOUT_FILENO);
         (void)pthread_sigmask(SIG_SETMASK, &p->first_mask, NULL);
-        agent_application_exec(p->options, p->listeners.path, p->secrets);
+        agent_application_exec(p->options, &p->listeners, p->secrets);
     }
     if (child < 0) {
         p->application_at_ms = clock_mono_ms() + PAUSE_MS_MAX;
@@ -168,9 +180,9 @@ static bool asks_to_stop(int number) {
     return number == SIGTERM || number == SIGINT || number == SIGQUIT || is_hangup;
 }
 
-/* Keys are available. Lets the application start, unless it waits for secrets. */
+/* Keys are available. Lets the application start, unless it waits for more. */
 static void release(struct parent *p) {
-    if (p->is_held && !lacks_secrets(p)) {
+    if (p->is_held && missing(p) == NULL) {
         p->application_at_ms = 0;
         p->is_held = false;
     }
@@ -228,8 +240,8 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
 
 static void supervise(struct parent *p) {
     const struct agent_options *o = p->options;
-    p->is_held = o->command != NULL && (o->wait_ms > 0 || p->secrets != NULL);
-    const bool has_time_limit = o->command != NULL && (o->wait_ms > 0 || p->secrets == NULL);
+    p->is_held = o->command != NULL && (o->wait_ms > 0 || has_requirements(o));
+    const bool has_time_limit = o->command != NULL && (o->wait_ms > 0 || !has_requirements(o));
     p->application_at_ms = has_time_limit ? clock_mono_ms() + o->wait_ms : NEVER;
     while (!p->is_over) {
         watch_socket(p);

@@ -5,15 +5,17 @@
 #include "wire/grpc.h"
 
 /* A web page can make a browser post here, also under its own host name that resolves to loopback. */
-bool agent_platform_admit(struct http_exchange *x) {
+bool agent_is_local_request(const struct http_exchange *x) {
     struct span value = SPAN_EMPTY;
-    if (http_exchange_field(x, "origin", &value).err == E_NOT_FOUND &&
-        http_exchange_field(x, "host", &value).err == E_OK && grpc_is_loopback(value)) {
+    return http_exchange_field(x, "origin", &value).err == E_NOT_FOUND &&
+           http_exchange_field(x, "host", &value).err == E_OK && grpc_is_loopback(value);
+}
+
+bool agent_platform_admit(struct http_exchange *x) {
+    if (agent_is_local_request(x)) {
         return true;
     }
-    agent_platform_refuse(
-        x, 403,
-        "only this machine's programs are served: Host must be loopback, and Origin absent");
+    agent_platform_refuse(x, 403, AGENT_ONLY_LOCAL);
     return false;
 }
 

@@ -7,7 +7,10 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "agent/platform_port.h"
+#include "agent/app_wallet.h"
+#include "agent/aws.h"
+#include "agent/http_port.h"
+#include "agent/platform.h"
 #include "agent/relay.h"
 #include "base/log.h"
 #include "base/secret.h"
@@ -16,6 +19,7 @@
 #include "novakms/v1/node.pb-c.h"
 
 #define CONN_COUNT_MAX 1024u
+#define PLATFORM_CONN_COUNT_MAX 128u
 /* When descriptors are exhausted, a listener stays readable and would spin. */
 #define ACCEPT_PAUSE_MS 100
 #define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Just below the limit for a stack frame. */
@@ -31,12 +35,15 @@ static const ProtobufCServiceDescriptor *const relayed[] = {
 struct agent {
     struct rpc_server *server;
     uv_sem_t done; /* The worker has done what the main thread waits for. */
-    int passed_fd; /* On its way to the platform's port. */
+    int passed_fd; /* On its way to passed_to. */
+    struct agent_http_port *passed_to;
     /* The worker's. */
     struct agent_upstream upstream;
     struct agent_fetch fetch;
+    struct agent_creation creation;
     struct agent_relay relays[RELAY_COUNT];
-    struct agent_platform_port platform;
+    struct agent_http_port platform;
+    struct agent_http_port aws;
     uv_prepare_t wiper;
 };
 
@@ -44,6 +51,11 @@ struct agent {
 
 static void tell_parent(void) {
     (void)kill(getppid(), AGENT_SIGNAL);
+}
+
+static void create_keys(void *ctx) {
+    agent_creation_resume(ctx);
+    tell_parent(); /* An earlier agent process may have finished without telling. */
 }
 
 static void tell_done(void *ctx) {
@@ -67,7 +79,11 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
         out->services[i] =
             (struct rpc_service){ .service = &a->relays[i].service, .is_public = true };
     }
-    return agent_platform_port_init(&a->platform, loop, &a->upstream);
+    agent_platform_add_routes(&a->platform.site, &a->upstream);
+    agent_app_wallet_add_routes(&a->platform.site, &a->upstream);
+    agent_aws_add_routes(&a->aws.site, &a->creation);
+    TRY(agent_http_port_init(&a->platform, loop, "the platform's port", PLATFORM_CONN_COUNT_MAX));
+    return agent_http_port_init(&a->aws, loop, "the AWS KMS port", AGENT_HTTP_CONN_COUNT_MAX);
 }
 
 __attribute__((noinline)) static void wipe_deeper(void) {
@@ -88,6 +104,7 @@ static void start_upstream(void *ctx) {
     struct agent *a = ctx;
     (void)uv_prepare_init(net_io_loop(a->platform.io), &a->wiper);
     (void)uv_prepare_start(&a->wiper, wipe_stack_cb);
+    agent_creation_init(&a->creation, net_io_loop(a->platform.io));
     agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
     agent_fetch_start(&a->fetch, net_io_loop(a->platform.io));
     tell_done(a);
@@ -95,17 +112,22 @@ static void start_upstream(void *ctx) {
 
 static void take_passed(void *ctx) {
     struct agent *a = ctx;
-    agent_platform_port_take(&a->platform, a->passed_fd);
+    agent_http_port_take(a->passed_to, a->passed_fd);
     tell_done(a);
 }
 
 static void close_platform(void *ctx) {
-    agent_platform_port_close(&((struct agent *)ctx)->platform, ctx, tell_done);
+    agent_http_port_close(&((struct agent *)ctx)->platform, ctx, tell_done);
+}
+
+static void close_aws(void *ctx) {
+    agent_http_port_close(&((struct agent *)ctx)->aws, ctx, tell_done);
 }
 
 static void close_upstream(void *ctx) {
     struct agent *a = ctx;
     uv_close((uv_handle_t *)&a->wiper, NULL);
+    agent_creation_close(&a->creation);
     agent_fetch_close(&a->fetch);
     agent_upstream_close(&a->upstream, a, tell_done);
 }
@@ -123,10 +145,11 @@ static RC take_connection(struct agent *a, const struct agent_listeners *listene
                           enum agent_listener listener) {
     int fd = -1;
     TRY(agent_listeners_accept(listeners, listener, &fd));
-    if (listener != AGENT_LISTENER_PLATFORM) {
+    if (listener == AGENT_LISTENER_SOCKET || listener == AGENT_LISTENER_GRPC) {
         return rpc_server_adopt(a->server, fd, listener == AGENT_LISTENER_GRPC);
     }
     a->passed_fd = fd;
+    a->passed_to = listener == AGENT_LISTENER_AWS ? &a->aws : &a->platform;
     struct rc rc = have_done(a, take_passed);
     if (rc.err != E_OK) {
         (void)close(fd);
@@ -169,6 +192,7 @@ static RC run(struct agent *a, const struct agent_listeners *listeners) {
         .ctx = a,
     };
     ENSURE(uv_sem_init(&a->done, 0) == 0, NOMEM);
+    rpc_server_reserve_fds(CONN_COUNT_MAX); /* With as many again for the HTTP ports. */
     TRY(rpc_server_init(&a->server, &cfg));
     TRY(rpc_server_start(a->server));
     TRY(have_done(a, start_upstream));
@@ -176,6 +200,7 @@ static RC run(struct agent *a, const struct agent_listeners *listeners) {
     rpc_server_drain(a->server, AGENT_DRAIN_MS, tell_done, a);
     uv_sem_wait(&a->done);
     TRY(have_done(a, close_platform));
+    TRY(have_done(a, close_aws));
     TRY(have_done(a, close_upstream));
     rpc_server_close(&a->server);
     uv_sem_destroy(&a->done);
@@ -190,7 +215,11 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
         LOG(WARN, "agent.harden",
             "keys in memory could be swapped to disk; raise the limit (ulimit -l unlimited)");
     }
-    struct agent a = { .upstream = { .options = o, .memory = memory, .serving_cb = tell_parent } };
+    static struct agent a; /* Too large for a stack frame. */
+    a.upstream = (struct agent_upstream){
+        .options = o, .memory = memory, .serving_cb = create_keys, .serving_ctx = &a.creation
+    };
+    a.creation = (struct agent_creation){ .upstream = &a.upstream, .complete_cb = tell_parent };
     a.fetch = (struct agent_fetch){ .upstream = &a.upstream,
                                     .secrets = secrets,
                                     .complete_cb = tell_parent };

@@ -80,19 +80,43 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
         LOG(INFO, "agent.ready", "app=%" PRIu64 " instance=%" PRIu64, caller->app_id,
             caller->instance_id);
         u->state = (struct status){ .code = STATUS_OK };
-        u->serving_cb();
+        u->serving_cb(u->serving_ctx);
     }
     u->pause_ms = PAUSE_MS_MIN;
     probe_in(u, PROBE_MS);
+}
+
+/* With --app-id, calls stop until a probe finds that app again: a refused instance may be registered again. */
+static void forget_app_if_refused(const struct agent_upstream *u, enum novakms_code code) {
+    if (u->options->app_id != 0 && code == NOVAKMS_PERMISSION_DENIED) {
+        atomic_store(&u->memory->app_id, 0);
+    }
+}
+
+static void note_caller(struct agent_upstream *u, const struct novakms_caller *caller) {
+    if (u->options->app_id == 0 || u->options->app_id == caller->app_id) {
+        atomic_store(&u->memory->app_id, caller->app_id);
+        note_success(u, caller);
+        return;
+    }
+    struct status why = { 0 };
+    status_set(&why, STATUS_UNAVAILABLE,
+               "the instance is registered under app %" PRIu64 ", but --app-id is %" PRIu64,
+               caller->app_id, u->options->app_id);
+    atomic_store(&u->memory->app_id, 0);
+    note_failure(u, why.text);
 }
 
 static void on_probed(void *data, struct novakms_result *result) {
     struct agent_upstream *u = data;
     /* A rate-limited application still counts as being served. */
     bool is_only_busy = result->retry_after_ms != 0 && agent_upstream_is_serving(u);
-    if (result->code == NOVAKMS_OK || is_only_busy) {
+    if (result->code == NOVAKMS_OK) {
+        note_caller(u, &result->caller);
+    } else if (is_only_busy) {
         note_success(u, &result->caller);
     } else if (u->client != NULL) { /* Otherwise the client is closing. */
+        forget_app_if_refused(u, result->code);
         note_failure(u, result->text);
     }
     novakms_free(&result);
@@ -128,7 +152,7 @@ void agent_upstream_start(struct agent_upstream *u, uv_loop_t *loop) {
     (void)uv_timer_init(loop, &u->timer);
     u->timer.data = u;
     u->pause_ms = PAUSE_MS_MIN;
-    u->state.code = STATUS_UNAVAILABLE;
+    status_set(&u->state, STATUS_UNAVAILABLE, "no node has responded yet");
     probe(&u->timer);
 }
 
@@ -189,6 +213,7 @@ static void on_result(void *data, struct novakms_result *result) {
 
 static RC forward(struct agent_upstream *u, const struct agent_ask *ask, struct agent_call **out) {
     ENSURE(u->client != NULL, UNAVAILABLE);
+    ENSURE(u->options->app_id == 0 || atomic_load(&u->memory->app_id) != 0, UNAVAILABLE);
     /* A document is useful only to the party that has the TLS connection to its node. */
     ENSURE(strcmp(ask->raw.method, "GetAttestation") != 0, NOT_FOUND);
     ENSURE(u->call_count < AGENT_CALL_COUNT_MAX, QUOTA);

@@ -12,7 +12,6 @@
 
 #define COORDINATE_BYTES 32
 #define POINT_UNCOMPRESSED 0x04
-#define SPKI_BYTES_MAX 91
 #define PEM_LINE_CHARS 64
 #define WORD_BYTES 32
 
@@ -37,14 +36,20 @@ static bool is_key_of(enum named_key_type type, struct span key) {
            (key.len == COORDINATE_BYTES || key.ptr[0] == POINT_UNCOMPRESSED);
 }
 
-static RC format_pem(const struct curve *curve, struct span key, char *out) {
-    uint8_t der[SPKI_BYTES_MAX];
-    char text[BASE64_TEXT_BYTES(SPKI_BYTES_MAX)];
-    const struct span prefix = span_str(curve->spki_prefix);
-    struct writer spki = { der, prefix.len / 2, sizeof(der) };
-    TRY(hex_decode(prefix, der, spki.len));
-    TRY(write_span(&spki, key));
-    base64_encode(writer_span(&spki), text);
+RC public_key_to_spki(enum named_key_type type, struct span key, struct public_key_spki *out) {
+    ENSURE(is_key_of(type, key), MALFORMED);
+    const struct span prefix = span_str(curves[type].spki_prefix);
+    const size_t prefix_len = prefix.len / 2;
+    out->len = prefix_len + key.len;
+    TRY(hex_decode(prefix, out->bytes, prefix_len));
+    return span_copy(key, out->bytes + prefix_len, sizeof(out->bytes) - prefix_len);
+}
+
+static RC format_pem(enum named_key_type type, struct span key, char *out) {
+    struct public_key_spki spki;
+    char text[BASE64_TEXT_BYTES(PUBLIC_KEY_SPKI_BYTES_MAX)];
+    TRY(public_key_to_spki(type, key, &spki));
+    base64_encode((struct span){ spki.bytes, spki.len }, text);
     bool has_two_lines = strlen(text) > PEM_LINE_CHARS;
     int len = snprintf(out, PUBLIC_KEY_PEM_BYTES,
                        "-----BEGIN PUBLIC KEY-----\n%.*s\n%.*s%s-----END PUBLIC KEY-----\n",
@@ -83,8 +88,7 @@ static void format_jwk(const struct curve *curve, struct span key, char *out) {
 
 RC public_key_format(enum named_key_type type, struct span key, struct public_key_texts *out) {
     *out = (struct public_key_texts){ 0 };
-    ENSURE(is_key_of(type, key), MALFORMED);
-    TRY(format_pem(&curves[type], key, out->pem));
+    TRY(format_pem(type, key, out->pem));
     format_jwk(&curves[type], key, out->jwk);
     if (type == NAMED_KEY_SECP256K1) {
         const struct wallet wallet = eth_wallet_of_point(key.ptr);

@@ -11,6 +11,7 @@
 #include "crypto/eth.h"
 #include "crypto/named_key_id.h"
 
+#define PUBLIC_KEY_SPKI_BYTES_MAX 91
 #define PUBLIC_KEY_PEM_BYTES 192
 #define PUBLIC_KEY_JWK_BYTES 144
 #define PUBLIC_KEY_ADDRESS_BYTES 64
@@ -27,6 +28,14 @@ struct public_key_texts {
 
 /* Writes the text forms of a raw public key. MALFORMED unless key has the length and form of its type. */
 RC public_key_format(enum named_key_type type, struct span key, struct public_key_texts *out);
+
+/* A SubjectPublicKeyInfo in DER. */
+struct public_key_spki {
+    uint8_t bytes[PUBLIC_KEY_SPKI_BYTES_MAX];
+    size_t len;
+};
+/* Encodes a raw public key. Has the errors of public_key_format. */
+RC public_key_to_spki(enum named_key_type type, struct span key, struct public_key_spki *out);
 
 /* A statement. It holds copies, so it may be moved. */
 struct public_key_statement {

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "crypto/named_key_id.h"
+#include "formats/signature.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/input.h"
@@ -14,11 +15,6 @@
 
 #define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
 #define ASSOCIATED_DATA_BYTES_MAX ((size_t)64 * 1024)
-#define SCALAR_BYTES ((size_t)32)
-#define DER_SEQUENCE 0x30
-#define DER_INTEGER 0x02
-/* A sequence of two integers, each with a tag, a length and a leading zero. */
-#define DER_BYTES_MAX (2 + 2 * (3 + SCALAR_BYTES))
 
 /* ---- Input ---- */
 
@@ -167,36 +163,6 @@ static enum ctl_exit write_output(const struct ctl_options *o, const struct outp
     return o->json && code == CTL_DONE ? ctl_json_print(output_json(o, out, result)) : code;
 }
 
-/* Appends a scalar as a DER INTEGER, which is signed and has no redundant leading zero. */
-static RC write_der_integer(struct writer *der, const uint8_t *scalar) {
-    struct span digits = { scalar, SCALAR_BYTES };
-    while (digits.len > 1 && digits.ptr[0] == 0) {
-        digits = (struct span){ digits.ptr + 1, digits.len - 1 };
-    }
-    const bool needs_zero = digits.ptr[0] >= 0x80;
-    TRY(write_u8(der, DER_INTEGER));
-    TRY(write_u8(der, (uint8_t)(digits.len + (needs_zero ? 1 : 0))));
-    if (needs_zero) {
-        TRY(write_u8(der, 0));
-    }
-    return write_span(der, digits);
-}
-
-/* Writes an ECDSA signature as Ecdsa-Sig-Value (RFC 3279) into an empty writer. */
-static RC write_der(const struct novakms_result *result, struct writer *der) {
-    ENSURE(result->key_type == NOVAKMS_KEY_TYPE_SECP256K1 ||
-               result->key_type == NOVAKMS_KEY_TYPE_P256,
-           INVALID);
-    ENSURE(result->bytes.len >= 2 * SCALAR_BYTES, MALFORMED);
-    const uint8_t *scalars = result->bytes.ptr;
-    TRY(write_u8(der, DER_SEQUENCE));
-    TRY(write_u8(der, 0));
-    TRY(write_der_integer(der, scalars));
-    TRY(write_der_integer(der, scalars + SCALAR_BYTES));
-    der->ptr[1] = (uint8_t)(der->len - 2);
-    return OK;
-}
-
 /* ---- The commands ---- */
 
 enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
@@ -214,10 +180,11 @@ enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
         return ctl_report(result);
     }
     struct output out = { "signature", result->bytes, CTL_FORMAT_HEX };
-    uint8_t bytes[DER_BYTES_MAX] = { 0 };
+    uint8_t bytes[SIGNATURE_DER_BYTES_MAX] = { 0 };
     struct writer der = { bytes, 0, sizeof(bytes) };
     if (o->keys.der) {
-        if (write_der(result, &der).err != E_OK) {
+        const struct span raw = { result->bytes.ptr, result->bytes.len };
+        if (signature_write_der((enum named_key_type)result->key_type, raw, &der).err != E_OK) {
             ctl_complain("--der is only for signatures of p256 and secp256k1 keys.");
             return CTL_USAGE;
         }

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tracks and limits the HTTP connections of the platform port. */
-#include "agent/platform_port.h"
+/* Tracks and limits the HTTP connections of a port. */
+#include "agent/http_port.h"
 
 #include <unistd.h>
 
-#include "agent/app_wallet.h"
-#include "agent/platform.h"
 #include "base/log.h"
 #include "http/stream.h"
 
 #define BUFFER_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /* Returns conn's slot, or NULL. */
-static struct net_conn **place_of(struct agent_platform_port *port, const struct net_conn *conn) {
-    for (size_t i = 0; i < AGENT_PLATFORM_SLOT_COUNT; i++) {
+static struct net_conn **place_of(struct agent_http_port *port, const struct net_conn *conn) {
+    for (size_t i = 0; i < AGENT_HTTP_SLOT_COUNT; i++) {
         if (port->conns[i] == conn) {
             return &port->conns[i];
         }
@@ -22,7 +20,7 @@ static struct net_conn **place_of(struct agent_platform_port *port, const struct
 }
 
 static void on_closed(struct net_conn *conn) {
-    struct agent_platform_port *port = (struct agent_platform_port *)net_conn_budget(conn);
+    struct agent_http_port *port = (struct agent_http_port *)net_conn_budget(conn);
     struct net_conn **place = place_of(port, conn);
     ASSERT(place != NULL);
     *place = NULL;
@@ -31,22 +29,23 @@ static void on_closed(struct net_conn *conn) {
     }
 }
 
-RC agent_platform_port_init(struct agent_platform_port *port, uv_loop_t *loop,
-                            struct agent_upstream *upstream) {
+RC agent_http_port_init(struct agent_http_port *port, uv_loop_t *loop, const char *name,
+                        unsigned conn_count_max) {
+    ASSERT(conn_count_max <= AGENT_HTTP_CONN_COUNT_MAX);
     port->budget.bytes_max = BUFFER_BYTES_MAX;
     port->ops.closed = on_closed;
     port->site.has_no_upgrade = true;
-    agent_platform_add_routes(&port->site, upstream);
-    agent_app_wallet_add_routes(&port->site, upstream);
+    port->name = name;
+    port->conn_count_max = conn_count_max;
     return net_io_init(&port->io, loop, &port->budget);
 }
 
-void agent_platform_port_take(struct agent_platform_port *port, int fd) {
+void agent_http_port_take(struct agent_http_port *port, int fd) {
     struct net_conn **place = place_of(port, NULL);
-    const bool is_surplus = place == NULL || place >= &port->conns[AGENT_PLATFORM_CONN_COUNT_MAX];
+    const bool is_surplus = place == NULL || place >= &port->conns[port->conn_count_max];
     if (is_surplus) {
-        LOG_LIMITED(WARN, "agent.refuse", "the platform's port takes %u connections at most",
-                    AGENT_PLATFORM_CONN_COUNT_MAX);
+        LOG_LIMITED(WARN, "agent.refuse", "%s takes %u connections at most", port->name,
+                    port->conn_count_max);
     }
     if (place == NULL) {
         (void)close(fd);
@@ -74,9 +73,9 @@ void agent_platform_port_take(struct agent_platform_port *port, int fd) {
 
 /* Repeats until an iteration finds no connection, as net_io_close requires. */
 static void on_closing(uv_timer_t *timer) {
-    struct agent_platform_port *port = timer->data;
+    struct agent_http_port *port = timer->data;
     bool is_empty = true;
-    for (size_t i = 0; i < AGENT_PLATFORM_SLOT_COUNT; i++) {
+    for (size_t i = 0; i < AGENT_HTTP_SLOT_COUNT; i++) {
         if (port->conns[i] != NULL) {
             net_conn_close(port->conns[i], OK, "the agent stops");
             is_empty = false;
@@ -88,8 +87,7 @@ static void on_closing(uv_timer_t *timer) {
     }
 }
 
-void agent_platform_port_close(struct agent_platform_port *port, void *ctx,
-                               void (*closed_cb)(void *ctx)) {
+void agent_http_port_close(struct agent_http_port *port, void *ctx, void (*closed_cb)(void *ctx)) {
     port->closed_cb = closed_cb;
     port->closed_ctx = ctx;
     (void)uv_timer_init(net_io_loop(port->io), &port->close_timer);

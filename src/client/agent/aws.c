@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Admits AWS KMS requests, and translates them to calls of KeyService. The module aws_kms has the formats. */
+#include "agent/aws.h"
+
+#include "agent/platform_http.h"
+#include "aws_kms/response.h"
+#include "base/text.h"
+
+#define CONTENT_TYPE "application/x-amz-json-1.1"
+/* Far above any valid request, so that an oversized plaintext gets an error in AWS's format. */
+#define BODY_BYTES_MAX ((size_t)2 * 1024 * 1024)
+
+/* One request, in its exchange's arena. */
+struct job {
+    struct http_exchange *x;
+    struct aws_request request;
+    const struct agent_key *key;
+    char name[CHILD_NAME_BYTES_MAX + 1];
+    union {
+        ProtobufCMessage base;
+        Novakms__V1__EncryptRequest encrypt;
+        Novakms__V1__DecryptRequest decrypt;
+        Novakms__V1__GenerateDataKeyRequest data_key;
+        Novakms__V1__SignRequest sign;
+        Novakms__V1__GetPublicKeyRequest public_key;
+        Novakms__V1__DescribeKeyRequest describe;
+    } call;
+};
+
+static struct span span_of(ProtobufCBinaryData data) {
+    return (struct span){ data.data, data.len };
+}
+
+static ProtobufCBinaryData data_of(struct span span) {
+    return (ProtobufCBinaryData){ span.len, (uint8_t *)(uintptr_t)span.ptr };
+}
+
+/* ---- Responses ---- */
+
+static void respond(struct http_exchange *x, unsigned code, struct span body) {
+    const struct http_answer answer = { .code = code, .content_type = CONTENT_TYPE, .body = body };
+    http_exchange_answer(x, &answer);
+}
+
+static void refuse(struct http_exchange *x, struct aws_error *error, struct rc rc) {
+    uint8_t buffer[AWS_ERROR_BYTES];
+    status_complete(&error->why, rc);
+    respond(x, error->type == NULL ? 500 : 400, aws_response_error(error, buffer));
+}
+
+static const char *error_type_of(const struct job *job, const struct status *why) {
+    static const char *const types[STATUS_CODE_MAX + 1] = {
+        [STATUS_INVALID_ARGUMENT] = "ValidationException",
+        [STATUS_NOT_FOUND] = "NotFoundException",
+        [STATUS_PERMISSION_DENIED] = "AccessDeniedException",
+        [STATUS_UNAUTHENTICATED] = "AccessDeniedException",
+        [STATUS_RESOURCE_EXHAUSTED] = "ThrottlingException",
+        /* The other cause is a wrong type of key, which aws_request_fit has ruled out. */
+        [STATUS_FAILED_PRECONDITION] = "DisabledException",
+        [STATUS_UNIMPLEMENTED] = "UnsupportedOperationException",
+    };
+    if (why->code == STATUS_INVALID_ARGUMENT && job->request.operation == AWS_DECRYPT) {
+        return "InvalidCiphertextException";
+    }
+    if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
+        return NULL;
+    }
+    return types[why->code];
+}
+
+static RC read_description(const Novakms__V1__DescribeKeyResponse *response,
+                           struct aws_result *out) {
+    ENSURE(response->key != NULL, MALFORMED);
+    out->type = (enum named_key_type)response->key->type;
+    out->newest_version = response->key->newest_version;
+    out->lowest_enabled_version = response->key->lowest_enabled_version;
+    out->created_unix_ms = response->key->created_unix_ms;
+    return OK;
+}
+
+static RC read_result(enum aws_operation operation, const void *answer, struct aws_result *out) {
+    switch (operation) {
+    case AWS_ENCRYPT:
+        out->ciphertext = span_of(((const Novakms__V1__EncryptResponse *)answer)->ciphertext);
+        break;
+    case AWS_DECRYPT:
+        out->plaintext = span_of(((const Novakms__V1__DecryptResponse *)answer)->plaintext);
+        break;
+    case AWS_GENERATE_DATA_KEY:
+    case AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT: {
+        const Novakms__V1__GenerateDataKeyResponse *response = answer;
+        out->plaintext = span_of(response->plaintext);
+        out->ciphertext = span_of(response->ciphertext);
+        break;
+    }
+    case AWS_SIGN: {
+        const Novakms__V1__SignResponse *response = answer;
+        out->type = (enum named_key_type)response->type;
+        out->public_key = span_of(response->public_key);
+        out->signature = span_of(response->signature);
+        break;
+    }
+    case AWS_VERIFY:
+    case AWS_GET_PUBLIC_KEY: {
+        const Novakms__V1__GetPublicKeyResponse *response = answer;
+        out->type = (enum named_key_type)response->type;
+        out->public_key = span_of(response->public_key);
+        break;
+    }
+    case AWS_DESCRIBE_KEY:
+        return read_description(answer, out);
+    case AWS_LIST_KEYS:
+        break;
+    }
+    return OK;
+}
+
+/* After a loss of data, another key may have been created under the name while this agent was running. */
+static bool is_listed_key(const struct job *job, const struct aws_result *result) {
+    const struct span expected = { job->key->public_key, job->key->public_key_len };
+    const bool is_pinned = expected.len > 0 && result->public_key.len > 0 &&
+                           aws_signing_version(&job->request.id) == 1 &&
+                           span_equal(job->request.id.name, job->key->name);
+    return result->type == job->key->type &&
+           (!is_pinned || span_equal(result->public_key, expected));
+}
+
+static RC finish(const struct job *job, const struct agent_outcome *outcome,
+                 struct aws_error *error) {
+    if (outcome->answer == NULL) {
+        *error = (struct aws_error){ error_type_of(job, &outcome->why), outcome->why };
+        return ERR(UNAVAILABLE);
+    }
+    struct aws_result result = { .type = job->key->type };
+    struct span body = SPAN_EMPTY;
+    TRY(read_result(job->request.operation, outcome->answer, &result));
+    if (!is_listed_key(job, &result)) {
+        return AWS_FAIL(error, "KMSInvalidState",
+                        "the key no longer has the type or the public key that --key names");
+    }
+    TRY(aws_response_write(&job->request, &result, &body, error));
+    respond(job->x, 200, body);
+    return OK;
+}
+
+static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
+    const struct job *job = ctx;
+    struct aws_error error = { 0 };
+    const struct rc rc = finish(job, outcome, &error);
+    if (rc.err != E_OK) {
+        refuse(job->x, &error, rc);
+    }
+}
+
+/* ---- Requests ---- */
+
+/* Fills job->call, and returns its method. */
+static const char *make_call(struct job *job) {
+    const struct aws_request *request = &job->request;
+    memcpy(job->name, request->id.name.ptr, request->id.name.len);
+    switch (request->operation) {
+    case AWS_ENCRYPT:
+        novakms__v1__encrypt_request__init(&job->call.encrypt);
+        job->call.encrypt.name = job->name;
+        job->call.encrypt.plaintext = data_of(request->input);
+        job->call.encrypt.associated_data = data_of(request->context);
+        return "Encrypt";
+    case AWS_DECRYPT:
+        novakms__v1__decrypt_request__init(&job->call.decrypt);
+        job->call.decrypt.name = job->name;
+        job->call.decrypt.ciphertext = data_of(request->input);
+        job->call.decrypt.associated_data = data_of(request->context);
+        return "Decrypt";
+    case AWS_GENERATE_DATA_KEY:
+    case AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT:
+        novakms__v1__generate_data_key_request__init(&job->call.data_key);
+        job->call.data_key.name = job->name;
+        job->call.data_key.length = request->data_key_len;
+        job->call.data_key.associated_data = data_of(request->context);
+        return "GenerateDataKey";
+    case AWS_SIGN:
+        novakms__v1__sign_request__init(&job->call.sign);
+        job->call.sign.name = job->name;
+        job->call.sign.version = aws_signing_version(&request->id);
+        job->call.sign.input = data_of(request->input);
+        job->call.sign.is_digest = request->is_digest;
+        return "Sign";
+    case AWS_VERIFY:
+    case AWS_GET_PUBLIC_KEY:
+        novakms__v1__get_public_key_request__init(&job->call.public_key);
+        job->call.public_key.name = job->name;
+        job->call.public_key.version = aws_signing_version(&request->id);
+        return "GetPublicKey";
+    case AWS_DESCRIBE_KEY:
+    case AWS_LIST_KEYS:
+        break;
+    }
+    job->name[job->key->name.len] = '\0'; /* A child shares its parent's record. */
+    novakms__v1__describe_key_request__init(&job->call.describe);
+    job->call.describe.name = job->name;
+    return "DescribeKey";
+}
+
+static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct aws_error *error) {
+    const struct span parent = child_name_parent(job->request.id.name);
+    job->key = agent_key_list_find(&upstream->options->keys, parent);
+    if (job->key == NULL) {
+        return AWS_FAIL(error, "NotFound", "novakms-agent was not started with --key %.*s=TYPE",
+                        (int)parent.len, (const char *)parent.ptr);
+    }
+    TRY(aws_request_fit(&job->request, job->key->type, error));
+    const struct agent_ask ask = {
+        .raw = { .service = &novakms__v1__key_service__descriptor,
+                 .method = make_call(job),
+                 .request = &job->call.base },
+        .held_bytes = job->request.arena->held_bytes,
+        .ctx = job,
+        .ended_cb = ended_cb,
+    };
+    struct agent_call *started = agent_call_start(upstream, &ask);
+    if (started != NULL) {
+        http_exchange_on_end(job->x, agent_call_abandon, started);
+    }
+    return OK;
+}
+
+static RC list_keys(const struct job *job, const struct agent_key_list *keys) {
+    struct span names[AGENT_KEY_COUNT_MAX] = { 0 };
+    size_t count = 0;
+    for (size_t i = 0; i < keys->count; i++) {
+        if (aws_spec_of(keys->at[i].type) != NULL) {
+            names[count++] = keys->at[i].name;
+        }
+    }
+    struct span body = SPAN_EMPTY;
+    TRY(aws_response_list(&job->request, names, count, &body));
+    respond(job->x, 200, body);
+    return OK;
+}
+
+/* Returns a header's value, which is empty if the header is missing or repeated. */
+static struct span header(const struct http_exchange *x, const char *name) {
+    struct span value = SPAN_EMPTY;
+    if (http_exchange_field(x, name, &value).err != E_OK) {
+        return SPAN_EMPTY;
+    }
+    return value;
+}
+
+/* The port has no authentication. These checks keep out web pages, reverse proxies, and requests that an
+ * application makes to a URL of an attacker's choice. */
+static RC admit(const struct http_exchange *x, struct span target, struct aws_error *error) {
+    static const char *const forwarding[] = { "Forwarded",         "Via",
+                                              "X-Forwarded-For",   "X-Forwarded-Host",
+                                              "X-Forwarded-Proto", "X-Real-IP" };
+    if (!agent_is_local_request(x)) {
+        return AWS_FAIL(error, "AccessDenied", AGENT_ONLY_LOCAL);
+    }
+    for (size_t i = 0; i < sizeof(forwarding) / sizeof(forwarding[0]); i++) {
+        struct span value = SPAN_EMPTY;
+        if (http_exchange_field(x, forwarding[i], &value).err != E_NOT_FOUND) {
+            return AWS_FAIL(error, "AccessDenied",
+                            "the request has the header %s; this port must not be behind a proxy",
+                            forwarding[i]);
+        }
+    }
+    const struct http_request *request = http_exchange_request(x);
+    if (request->verb != HTTP_VERB_POST || request->query.len > 0 || target.len == 0 ||
+        !text_is(header(x, "content-type"), CONTENT_TYPE)) {
+        return AWS_FAIL(
+            error, "UnknownOperation",
+            "a request must be POST / with X-Amz-Target and Content-Type: " CONTENT_TYPE);
+    }
+    return OK;
+}
+
+/* On success, the exchange has ended or waits for the cluster. */
+static RC start(const struct agent_creation *creation, struct http_exchange *x,
+                struct aws_error *error) {
+    struct agent_upstream *upstream = creation->upstream;
+    const struct span target = header(x, "x-amz-target");
+    TRY(admit(x, target, error));
+    const uint64_t app_id = atomic_load(&upstream->memory->app_id);
+    if (app_id == 0 || !atomic_load(&upstream->memory->has_keys)) {
+        const char *cause =
+            agent_upstream_is_serving(upstream) ? creation->failure.text : upstream->state.text;
+        return FAIL(&error->why, UNAVAILABLE, "the agent's keys are not ready%s%s",
+                    cause[0] == '\0' ? "" : ": ", cause);
+    }
+    struct job *job = arena_take(http_exchange_arena(x), sizeof(*job));
+    ENSURE(job != NULL, NOMEM);
+    *job = (struct job){ .x = x, .request.arena = http_exchange_arena(x) };
+    job->request.id.account = app_id;
+    job->request.id.region = aws_region_of(header(x, "authorization"));
+    TRY(aws_request_read(&job->request, target, http_exchange_request(x)->body, error));
+    if (job->request.operation == AWS_LIST_KEYS) {
+        return list_keys(job, &upstream->options->keys);
+    }
+    return call_cluster(job, upstream, error);
+}
+
+static void handle(void *ctx, struct http_exchange *x) {
+    struct aws_error error = { 0 };
+    const struct rc rc = start(ctx, x, &error);
+    if (rc.err != E_OK) {
+        refuse(x, &error, rc);
+    }
+}
+
+void agent_aws_add_routes(struct http_site *site, struct agent_creation *creation) {
+    const struct http_route route = { .path = "/",
+                                      .verbs = HTTP_VERB_BIT(GET) | HTTP_VERB_BIT(POST) |
+                                               HTTP_VERB_BIT(PUT) | HTTP_VERB_BIT(DELETE),
+                                      .body_bytes_max = BODY_BYTES_MAX,
+                                      .is_cheap = true,
+                                      .handle = handle,
+                                      .ctx = creation };
+    http_site_add(site, &route);
+}

@@ -1,0 +1,3 @@
+nova_module(aws_kms
+  SOURCES blob.c key.c request.c response.c
+  MODULES formats crypto base)

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Named keys in the terms of AWS KMS: key ids, ARNs, key specs and algorithms. Pure, any thread. */
+#pragma once
+
+#include "crypto/child_name.h"
+#include "crypto/named_key_id.h"
+
+#define AWS_ALIAS_PREFIX "alias/"
+#define AWS_SYMMETRIC "SYMMETRIC_DEFAULT"
+#define AWS_ACCOUNT_TEXT_BYTES 21
+#define AWS_ARN_TEXT_BYTES 384
+
+/* The spans are borrowed. */
+struct aws_key_id {
+    struct span region;
+    uint64_t account; /* The app id. */
+    struct span name; /* NAME or NAME#CONTEXT. */
+    uint32_t version; /* 0: the id names none. */
+};
+
+/* Parses NAME, alias/NAME or the ARN of a key or alias, each with an optional :VERSION. The caller sets
+ * id->account, and id->region as a default. MALFORMED; DENIED for an ARN of another account. */
+RC aws_key_id_read(struct span text, struct aws_key_id *id);
+/* Writes the key's ARN. Returns its last part, which is the key id. */
+const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_ARN_TEXT_BYTES]);
+/* Writes an app id with at least 12 digits, and returns text. */
+const char *aws_account_format(uint64_t account, char text[static AWS_ACCOUNT_TEXT_BYTES]);
+/* Returns the region in an Authorization header's credential scope, borrowed, or else us-east-1. */
+struct span aws_region_of(struct span authorization);
+
+/* Returns the version that signs. It is never the newest, because a rotation would change an address. */
+static inline uint32_t aws_signing_version(const struct aws_key_id *id) {
+    return id->version == 0 ? 1 : id->version;
+}
+
+struct aws_spec {
+    const char *name;      /* The KeySpec. */
+    const char *algorithm; /* The only algorithm of such a key. */
+    bool signs;            /* Otherwise it encrypts. */
+};
+/* Returns a static description, or NULL if AWS has no such keys. */
+const struct aws_spec *aws_spec_of(enum named_key_type type);

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and validates a request of the AWS KMS JSON API. A field that an operation does not implement is
+ * refused, because it might change the request's meaning. Pure, any thread. */
+#pragma once
+
+#include "aws_kms/key.h"
+#include "base/arena.h"
+#include "base/status.h"
+
+enum aws_operation {
+    AWS_ENCRYPT,
+    AWS_DECRYPT,
+    AWS_GENERATE_DATA_KEY,
+    AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT,
+    AWS_SIGN,
+    AWS_VERIFY,
+    AWS_GET_PUBLIC_KEY,
+    AWS_DESCRIBE_KEY,
+    AWS_LIST_KEYS,
+};
+
+struct aws_error {
+    const char *type; /* Static. NULL: an internal error, which clients retry. */
+    struct status why;
+};
+/* Sets *error and yields INVALID: return AWS_FAIL(error, "NotFound", "no key %s", name); */
+#define AWS_FAIL(error, name, ...) \
+    ((error)->type = name "Exception", FAIL(&(error)->why, INVALID, __VA_ARGS__))
+
+/* The spans point into the arena. */
+struct aws_request {
+    struct arena *arena;
+    struct aws_key_id id;
+    enum aws_operation operation;
+    struct span input;   /* The plaintext, the node's ciphertext, or what is signed. */
+    struct span context; /* Encoded as associated data. */
+    struct span signature;
+    struct span algorithm; /* Empty: not given. */
+    bool is_digest;
+    uint32_t data_key_len;
+    uint32_t limit;     /* Of ListKeys. */
+    uint32_t first_idx; /* ListKeys's Marker. */
+};
+
+/* Parses the X-Amz-Target header and the body. The caller sets arena, id.account and id.region, and zeroes the
+ * rest of *request and *error. INVALID with *error; NOMEM. */
+RC aws_request_read(struct aws_request *request, struct span target, struct span body,
+                    struct aws_error *error);
+/* Checks a request other than ListKeys against its key's type, and replaces a message for ECDSA with its
+ * digest. INVALID with *error; NOMEM; CRYPTO. */
+RC aws_request_fit(struct aws_request *request, enum named_key_type type, struct aws_error *error);

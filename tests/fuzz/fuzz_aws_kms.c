@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parsers of the agent's AWS KMS port. An input is tried as a blob, as a key id, and as a request: the
+ * X-Amz-Target header, a newline and the body. */
+#include "aws_kms/blob.h"
+#include "aws_kms/response.h"
+#include "base/secret_json.h"
+#include "base/text.h"
+#include "fuzz.h"
+
+#define ARENA_BYTES ((size_t)16 * 1024 * 1024)
+#define APP_ID 1001
+
+static void try_blob(struct span input, struct arena *arena) {
+    struct aws_blob blob = { 0 };
+    struct span again = SPAN_EMPTY;
+    if (aws_blob_read(input, &blob).err == E_OK) {
+        ASSERT(text_find(child_name_parent(blob.name), "@").len == 0);
+        ASSERT(aws_blob_write(&blob, arena, &again).err == E_OK);
+        ASSERT(span_equal(again, input));
+    }
+}
+
+/* A returned ARN names the same key. */
+static void try_key_id(struct span input) {
+    struct aws_key_id id = { .account = APP_ID, .region = aws_region_of(input) };
+    struct aws_key_id again = { .account = APP_ID };
+    if (aws_key_id_read(input, &id).err == E_OK) {
+        char arn[AWS_ARN_TEXT_BYTES];
+        (void)aws_key_id_format(&id, arn);
+        ASSERT(aws_key_id_read(span_str(arn), &again).err == E_OK);
+        ASSERT(span_equal(again.name, id.name) && again.version == id.version);
+    }
+}
+
+static RC serve(struct span input, enum named_key_type type, struct arena *arena, struct span *out,
+                struct aws_error *error) {
+    static const uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 4 };
+    const struct span body = text_find(input, "\n");
+    const struct span target = { input.ptr, input.len - body.len };
+    struct aws_request request = { .arena = arena,
+                                   .id = { .account = APP_ID, .region = aws_region_of(input) } };
+    TRY(aws_request_read(&request, target, body, error));
+    if (request.operation == AWS_LIST_KEYS) {
+        const struct span names[] = { span_str("a"), span_str("b"), span_str("c") };
+        return aws_response_list(&request, names, 3, out);
+    }
+    TRY(aws_request_fit(&request, type, error));
+    const struct aws_result result = { .type = type,
+                                       .plaintext = request.input,
+                                       .ciphertext = request.input,
+                                       .signature = { bytes, 64 },
+                                       .public_key = { bytes, named_key_public_len(type) },
+                                       .newest_version = 2 };
+    return aws_response_write(&request, &result, out, error);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const struct span input = { data, size };
+    AUTO(arena_close) struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    try_blob(input, &arena);
+    try_key_id(input);
+    for (unsigned type = NAMED_KEY_XAES_256_GCM; type <= NAMED_KEY_AGE; type++) {
+        uint8_t buffer[AWS_ERROR_BYTES];
+        struct aws_error error = { 0 };
+        struct span response = SPAN_EMPTY;
+        const struct rc rc = serve(input, (enum named_key_type)type, &arena, &response, &error);
+        ASSERT(rc.err != E_NOMEM); /* Every response fits its buffer. */
+        if (rc.err != E_OK) {
+            response = aws_response_error(&error, buffer);
+        }
+        ASSERT(secret_json_read_object(response, NULL, 0).err == E_OK);
+        arena_reset(&arena);
+    }
+    return 0;
+}
