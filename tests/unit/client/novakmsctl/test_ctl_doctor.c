@@ -95,6 +95,8 @@ CHANGE(accepted, old_backup(n); survey.ignores[TOPIC_BACKUP_OLD] = true)
 CHANGE(expiring, n->permission_unix_s--)
 CHANGE(two_shares, n->fetched_count = 2)
 CHANGE(one_share, n->fetched_count = 1)
+CHANGE(lossy, survey.ignores[TOPIC_UNSAVED] = true)
+CHANGE(lossy_one_share, lossy(n); one_share(n))
 CHANGE(no_custodians, n->threshold = 0)
 CHANGE(missing, n->missing_generation = 1)
 CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0)
@@ -152,7 +154,7 @@ static struct row {
     { RECOVER, "E", "1W 1W 1g", takeover, "takeover recovery" },
     { RECOVER, "E", "1Wm 1 1", NULL, "majority-lost backup --gone" },
     { RECOVER, "E", "1Wm 1g 1g", NULL, "majority-lost backup stop:2 stop:3" },
-    { RECOVER, "E", "1W 1W 1W", NULL, "done doctor" },
+    { RECOVER, "E", "1W 1W 1W", NULL, "done backup doctor" },
     { RECOVER, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
     /* A total loss. */
     { RECOVER, "E", "", NULL, "no-node-responds" },
@@ -175,7 +177,10 @@ static struct row {
     { RECOVER, "RE", "1S 2C", NULL, "version-revoked backup --give-up deprecate:1" },
     { RECOVER, "RE", "1S 2H", NULL, "version-revoked backup --give-up" },
     { RECOVER, "RE", "1S 2", NULL, "version-revoked backup --give-up" },
-    { RECOVER, "R", "1Sus 1Su", NULL, "refused backup" },
+    { RECOVER, "R", "1Sus 1Su", NULL, "refused backup --ignore" },
+    { RECOVER, "R", "1Sus 1Su", lossy, "stop stop:1 stop:2" },
+    { RECOVER, "R", "1Sus 1Su", lossy_one_share, "refused backup" },
+    { RECOVER, "DE", "1Xu 2W 2W", lossy, "refused backup" },
     { RECOVER, "R", "1Sus 1Sus", NULL, "stop stop:1 stop:2" },
     { RECOVER, "R", "1Sus 1Sus", one_share, "refused" },
     { RECOVER, "R", "1Sus 1Sus", no_custodians, "refused" },

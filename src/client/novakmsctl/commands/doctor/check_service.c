@@ -86,6 +86,14 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
                         "Leave them running. Their data must be saved in this directory, and their "
                         "secret must be on another node or with a threshold of custodians.");
         ctl_item_save(item, s, &unsaved);
+        if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
+            !s->ignores[TOPIC_UNSAVED]) {
+            ctl_item_advise(
+                item,
+                "Stranded nodes of 0.2.0 and older cannot save their data. Only if saving fails "
+                "and they cannot return, accept the loss of all writes since the last backup.");
+            ctl_item_again(item, s, "ignore unsaved-data --give-up", &given_up);
+        }
     } else if (given_up.count > 0) {
         struct ctl_item *item =
             ctl_report_add(r, TOPIC_STOP, &given_up, "These instances are given up.");
@@ -120,13 +128,16 @@ static bool check_stranded(const struct ctl_survey *s, struct ctl_report *r) {
     if (revoked_id == 0) {
         ctl_item_advise(
             item,
-            "Then fix the light client's upstream servers, and the nodes return by themselves.");
+            "Then fix the light client's upstream servers, and the nodes return by themselves. If "
+            "those servers are gone for good, new nodes need a version that names others.");
     } else if (ctl_offer_version(item, s,
                                  (struct ctl_change){ CTL_DEPRECATE_VERSION, revoked_id })) {
         ctl_item_advise(
             item, "If the revocation was a mistake, deprecating the version brings them back.");
     }
-    ctl_item_advise(item, "Use --give-up only if they cannot or must not return.");
+    ctl_item_advise(
+        item,
+        "When they are back, run `recover`. Use --give-up only if they cannot or must not return.");
     ctl_advise_give_up(item, s, &stranded);
     return true;
 }
@@ -161,6 +172,10 @@ static void report_restore(const struct ctl_survey *s, struct ctl_report *r,
         ctl_item_advise(
             item, "KMSRegistry's owner restores the newest backup, and checks its date before "
                   "signing. Only if there is no backup at all, use `recovery resume`.");
+        if (s->has_saved_files) {
+            ctl_item_advise(item,
+                            "First move away any file node-*.unproven of an earlier incident.");
+        }
         ctl_item_command(item, CTL_BY_OWNER, "restore kms.backup%s",
                          s->has_saved_files ? " node-*.unproven" : "");
     }
@@ -387,7 +402,15 @@ void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
         item->is_last = true;
         ctl_item_advise(item,
                         "Shut down any enclave that you have stopped on chain, and give Prometheus "
-                        "the URLs of new nodes. Then check the shares and the backup.");
+                        "the URLs of new nodes. Keep a copy of any backup that you have restored, "
+                        "and take a new one now.");
+        if (s->has_saved_files) {
+            ctl_item_advise(
+                item,
+                "Then move the files node-*.unproven away, or a later restore would include them.");
+        }
+        /* A restore brings back the date of an earlier backup, so doctor may not ask for this one. */
+        ctl_item_backup(item);
         ctl_item_command(item, CTL_BY_OPERATOR, "doctor");
     }
 }

@@ -112,6 +112,10 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     ctl_item_advise(item, "If you did not enroll it, find out who did. Otherwise each custodian "
                           "reviews the code, and approves it only if they obtain the same "
                           "measurement themselves. Approved code gets every key.");
+    const uint64_t serving_id = ctl_main_version(s, IS_WORKING, 0);
+    if (serving_id != version_id) {
+        ctl_item_advise(item, "To withdraw it instead, run `upgrade %" PRIu64 "`.", serving_id);
+    }
     ctl_item_command(item, CTL_BY_CUSTODIAN, "approve %s --identity key.txt",
                      s->versions[version_id].measurement);
     return true;

@@ -26,7 +26,9 @@ static const char *copy_obstacle(const struct ctl_survey *s, size_t idx,
     const struct ctl_instance *node = &s->at[idx];
     const bool is_given_up = ctl_instance_is(node, IS_GIVEN_UP, 0);
     bool has_secret = is_given_up && node->threshold > 0 && node->fetched_count >= node->threshold;
-    bool has_data = ctl_instance_is(node, IS_GIVEN_UP | IS_SAVED, 0);
+    bool has_data =
+        ctl_instance_is(node, IS_GIVEN_UP | IS_SAVED, 0) ||
+        (ctl_instance_is(node, IS_GIVEN_UP | IS_STRANDED, 0) && s->ignores[TOPIC_UNSAVED]);
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *keeper = &s->at[i];
         if (keepers->has[i] && strcmp(keeper->secret_hash, node->secret_hash) == 0 &&

@@ -181,8 +181,9 @@ static void finish(const struct plan *p) {
                             : "Revoke the other versions once this one has proved itself: it has "
                               "run under load, `backup --check` passes, and a node has joined "
                               "since the last old one stopped.");
-        ctl_item_advise(item, "Each custodian fetches their share again now, and removes the other "
-                              "code from their anchor when it is revoked.");
+        ctl_item_advise(item,
+                        "Each custodian fetches their share again now, and removes the other "
+                        "code from their anchor when it is revoked, if they had accepted it.");
         ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
         /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
         const struct ctl_line first = item->lines[0];

@@ -98,6 +98,10 @@ void ctl_line_print(FILE *out, const struct ctl_options *o, const struct ctl_lin
     if (line->actor == CTL_BY_CUSTODIAN) {
         return; /* Custodians name the cluster and the code from their own records. */
     }
+    if (strcmp(line->words, "doctor") == 0 ||
+        strncmp(line->words, "upgrade ", strlen("upgrade ")) == 0) {
+        print_number(out, "nodes", o->doctor.node_count);
+    }
     if (line->kind == CTL_LINE_NODE) {
         print_number(out, "chain-id", o->where.chain_id);
     } else {

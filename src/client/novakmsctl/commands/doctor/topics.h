@@ -77,6 +77,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(DATA_DIFFERS, "data-differs", CRITICAL, "runbooks/data-differs", "Reads depend on the node that responds.") \
     X(RUNTIME_SCHEME, "runtime-scheme", WARNING, "runbooks/runtime-scheme", "Rebuilt applications may be refused.") \
     X(NO_PAGES, "pages-unreadable", WARNING, "monitoring", "Their voters, backups and capacity are not checked.") \
+    X(UNSAVED, "unsaved-data", CRITICAL, "runbooks/nodes-stranded", "The writes since the last backup are lost.") \
     X(SPARE_VERSION, "version-unused", ADVICE, "upgrade", \
       "No rotation can start. Without approval, a new instance of an ENROLLED version gets the secret.") \
     X(APPROVAL_OFF, "approval-off", ADVICE, "approval", "Whoever can enroll a version can take the master secret.") \
