@@ -88,7 +88,7 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
     try:
         made = Operator(Site(net, Version(1, str(BUILD), (1, 2, 3), True), 3, str(BUILD)))
         deploy(made.site, SETTINGS)
-        wallet = re.findall("0x[0-9a-fA-F]{40}", made.type("novakmsctl identity new backup.key"))[0]
+        wallet = re.findall("0x[0-9a-fA-F]{40}", made.type("novakmsctl identity show backup.key"))[0]
         made.site.ctl("permit", wallet, "--ttl", "1d", "--out", "permission", who=made.site.owner)
         yield made
     finally:
@@ -113,7 +113,7 @@ def test_a_printed_command_keeps_the_options_but_no_api_key(operator: Operator) 
     line = "env -u NOVAKMS_REGISTRY novakmsctl recover " + shlex.join([
         "--registry", state["nova_app_registry"], "--rpc-url", state["rpc_url"] + "/?key=secret",
         "--anchor-dir", "Bob's anchors"])
-    assert shlex.split(commands(operator.find(line, "done"))[0]) == [
+    assert shlex.split(commands(operator.find(line, "done"))[-1]) == [
         "novakmsctl", "doctor", "--registry", state["nova_app_registry"], "--rpc-url", "$RPC_URL",
         "--anchor-dir", "Bob's anchors"]
 
@@ -127,8 +127,8 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
     with operator.follow(f"novakmsctl upgrade {new.number} --vulnerable --safe-file batch.json") as out:
         read_until(out, "deploy 3 instances")
         site.start(3, new)
-        read_until(out, f"novakmsctl approve {site.measurement(new)}")
-        custodians.approve(site, new)
+        line = read_until(out, f"novakmsctl approve {site.measurement(new)}")
+        custodians.approve(site, shlex.split(line)[1:])
         read_until(out, "Deprecate version 1")
         operator.send(eventually("the batch", operator.batch))
         while old:
@@ -162,9 +162,9 @@ def test_three_commands_lead_through_a_total_loss(operator: Operator) -> None:
     with operator.follow(read_until(iter(said.splitlines()), "^    novakmsctl recover .*--gone")) as out:
         read_until(out, f"deploy 3 instances of version {site.version.number}")
         site.start(3)
-        read_until(out, "novakmsctl recovery give")
+        line = read_until(out, "novakmsctl recovery give")
         custodians.await_collector(site)
-        custodians.give_threshold(site, site.shares[0])
+        custodians.give_threshold(site, shlex.split(line)[1:])
         site.ctl(*read_until(out, "novakmsctl restore").split()[1:], "--yes", who=site.owner)
         read_until(out, "Stop instance")
         operator.send(eventually("the batch", operator.batch))

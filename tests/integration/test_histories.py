@@ -36,6 +36,7 @@ def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
                  "which open: an old ciphertext\n",
                  "which open: an old ciphertext, the newest backup, a new ciphertext, a new derived key",
                  "the master secret is back", " does not serve: waiting for generation 1",
+                 "doctor reports generation-missing",
                  "the master secret is back", "version 2 of wallet-0", "with a confirmation"):
         assert text in rest, f"{text!r} is missing:\n{steps}"
         rest = rest.partition(text)[2]
@@ -112,6 +113,8 @@ FALSEHOODS: dict[str, Callable[[Model], None]] = {
     "fencing: the same token": lambda m: m.see_token(5),
     "exit: a skipped version": lambda m: m.add_version(Key("wallet", 3, 1), b"third"),
     "exit: a needless refusal": lambda _: Model().see_caution("wallet"),
+    "doctor: another cause": lambda m: m.see_diagnosis({"partition": {"a"}}, "majority-lost", {"a"}),
+    "doctor: another node": lambda m: m.see_diagnosis({"partition": {"a", "b"}}, "partition", {"a"}),
     "state: green": lambda m: m.see_state("status", False, "the majority is lost"),
     "state: a false alarm": lambda m: m.see_state("status", True, None),
     "audit: called complete": lambda m: m.see_audit_verdict(m.data.events, claims_complete=True),

@@ -7,7 +7,7 @@ import shutil
 import lifecycle_app as app
 from devnet_chain import ADMIN, SAMPLE_APP_ID
 from devnet_demo import note
-from devnet_ways import Node
+from lifecycle_doctor import Finding
 from lifecycle_load import Load
 from lifecycle_model import Backup, Data
 from lifecycle_observe import await_audit, read_values
@@ -24,6 +24,12 @@ def keep(site: Site, taken: Result, data: Data) -> Backup:
     return backup
 
 
+def permit(site: Site) -> None:
+    """Creates the backup key and its permission, which doctor's commands assume."""
+    wallet = site.ctl("identity", "new", "backup.key", as_json=False).out.split()[0]
+    site.ctl("permit", wallet, "--ttl", "30d", "--out", "permission", who=site.owner)
+
+
 def take(site: Site) -> None:
     await_audit(site)
     before = site.model.snapshot()
@@ -33,34 +39,43 @@ def take(site: Site) -> None:
     site.model.require("exit", backup.is_proven, "a healthy cluster's backup is not proven")
 
 
-def save(site: Site, nodes: list[Node]) -> list[Backup]:
-    """Takes an unproven backup of each node."""
+def save(site: Site, finding: Finding) -> list[Backup]:
+    """Takes an unproven backup of each node that the finding names."""
     def attempt() -> Result:
-        taken = site.ctl("backup", node["name"], "--unproven", who=site.owner, on=node, expect=ANY)
+        taken = site.ctl(*words, expect=ANY, is_advised=True)
         site.model.require("stranded", taken.status == DONE,
                            f"no node serves, and the data cannot leave {node['name']}: {taken.err}")
         return taken
 
     saved = []
-    for node in nodes:
+    for node, words in zip(finding.nodes, finding.commands("backup"), strict=True):
         taken = eventually(attempt)
         if taken.status == DONE:
             saved.append(keep(site, taken, site.model.snapshot()))
     return saved
 
 
-def restore(site: Site, backups: list[Backup]) -> None:
-    """Restores files of one history, of which the last is the newest, or resumes without any."""
+def put_back(site: Site, backup: Backup) -> None:
+    """Makes this the newest backup that the operator still has."""
+    note(f"kms.backup is {backup.file}")
+    shutil.copy(site.net.dir / backup.file, site.net.dir / "kms.backup")
+
+
+def restore(site: Site, step: Finding, backups: list[Backup]) -> None:
+    """The printed files must yield the last of the backups, in any order. Without any, it resumes."""
     if backups:
-        files = site.rng.sample([backup.file for backup in backups], len(backups))
+        verb, *words = step.command("restore")
+        files = sorted(path.name for word in words for path in site.net.dir.glob(word))
+        files = site.rng.sample(files, len(files))
         note("the owner restores " + ", ".join(files))
-        for line in site.ctl("restore", *files, "--yes", who=site.owner).err.splitlines():
+        for line in site.ctl(verb, *files, "--yes", who=site.owner, is_advised=True).err.splitlines():
             note(line)
     else:
         note("the owner resumes without a backup")
-        text = site.ctl("recovery", "resume")["text"]
+        words = step.advises("no backup at all, use `(.*?)`")[1].split()
+        text = site.ctl(*words, is_advised=True)["text"]
         signature = site.net.chain.rpc("personal_sign", "0x" + text.encode().hex(), ADMIN)
-        site.ctl("recovery", "resume", "--signature", signature)
+        site.ctl(*words, "--signature", signature, is_advised=True)
     site.model.restore(backups[-1] if backups else None,
                        eventually(lambda: read_values(site, site.nodes[0])))
 

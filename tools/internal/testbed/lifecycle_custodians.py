@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import pathlib
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from devnet_custody import key_file, make_custodians, other_host
 from devnet_demo import note
 from lifecycle_site import (DONE, NOT_FOUND, OTHER, PERMISSION, Result, Site, Version, eventually,
                             is_0_2_0)
+
+FETCH = "recovery fetch --identity key.txt --out shares".split()
+GIVE = "recovery give shares --identity key.txt --chain-rpc $RPC1 --chain-rpc $RPC2".split()
 
 
 def write_list(site: Site, version: Version) -> None:
@@ -30,16 +33,24 @@ def trust(site: Site) -> tuple[str, ...]:
     return ()
 
 
+def run(site: Site, number: int, words: Sequence[str], is_advised: bool,
+        share: pathlib.Path | None = None, expect: Collection[int] = (DONE,)) -> Result:
+    """Fills in the manual's placeholders. Each list of custodians gets a new folder."""
+    key, url = key_file(site.net.dir, number), site.net.state["rpc_url"]
+    own = {"shares": share or f"shares-{number}-of-list-{max(site.version.custodians)}",
+           "key.txt": key.name, "$RPC1": url, "$RPC2": other_host(site.nodes[-1].get("helios_url", url))}
+    return site.ctl(*(own.get(word, word) for word in words), *trust(site), who=key, expect=expect,
+                    is_advised=is_advised)
+
+
 def fetch(site: Site, number: int, expect: Collection[int] = (DONE,)) -> Result:
-    """Each list of custodians gets a new folder."""
-    folder = f"shares-{number}-of-list-{max(site.version.custodians)}"
-    return site.ctl("recovery", "fetch", "--out", folder, *trust(site),
-                    who=key_file(site.net.dir, number), expect=expect)
+    return run(site, number, FETCH, False, expect=expect)
 
 
-def fetch_all(site: Site) -> None:
+def fetch_all(site: Site, printed: Sequence[str] = ()) -> None:
     site.shares[site.model.generation] = {
-        number: site.net.dir / fetch(site, number)["share"] for number in site.version.custodians}
+        number: site.net.dir / run(site, number, printed or FETCH, bool(printed))["share"]
+        for number in site.version.custodians}
     site.first_shares = site.first_shares or site.shares[0]
 
 
@@ -49,18 +60,13 @@ def check_leavers(site: Site) -> None:
         note(f"Custodian {number} has left, and is refused: {refused['error']['message']}")
 
 
-def approve(site: Site, version: Version) -> None:
+def approve(site: Site, printed: Sequence[str]) -> None:
     for number in site.rng.sample(site.version.custodians, site.version.threshold):
-        text = site.shares[site.model.generation][number].with_suffix(".txt")
-        site.ctl("approve", site.measurement(version), "--text", text, "--yes", *trust(site),
-                 who=key_file(site.net.dir, number))
+        run(site, number, [*printed, "--yes"], True)
 
 
 def give(site: Site, number: int, share: pathlib.Path, expect: Collection[int] = (DONE,)) -> Result:
-    url = site.net.state["rpc_url"]
-    second = other_host(site.nodes[-1].get("helios_url", url))
-    return site.ctl("recovery", "give", share, "--yes", "--chain-rpc", url, "--chain-rpc", second,
-                    *trust(site), who=key_file(site.net.dir, number), expect=expect)
+    return run(site, number, [*GIVE, "--yes"], False, share, expect)
 
 
 def await_collector(site: Site) -> None:
@@ -72,10 +78,12 @@ def await_collector(site: Site) -> None:
     eventually(check)
 
 
-def give_threshold(site: Site, shares: dict[int, pathlib.Path]) -> None:
+def give_threshold(site: Site, printed: Sequence[str],
+                   files: dict[int, pathlib.Path] | None = None) -> None:
+    """files: what the custodians submit instead of their folders."""
     needed = site.version.threshold
-    for count, number in enumerate(site.rng.sample(sorted(shares), needed), 1):
-        said = give(site, number, shares[number])
+    for count, number in enumerate(site.rng.sample(sorted(files or site.version.custodians), needed), 1):
+        said = run(site, number, [*printed, "--yes"], True, files[number] if files else None)
         found = said["given"], said["needed"], said["is_recovered"]
         site.model.require("exit", found == (count, needed, count == needed),
                            f"share {count} of {needed} is acknowledged with {said.out}")

@@ -16,6 +16,7 @@ import lifecycle_observe as observe
 import lifecycle_rotation as rotation
 import lifecycle_stranded as stranded
 import lifecycle_upgrade as upgrade
+import lifecycle_upkeep as upkeep
 from lifecycle_site import Site, eventually
 
 
@@ -66,8 +67,10 @@ def deploy(site: Site, settings: dict[str, str], call_ms: int = 0, register_afte
     custodians.fetch_all(site)
     app.restart(site)
     app.write(site)
+    backup.permit(site)
     backup.take(site)
     observe.check_nodes(site)
+    upkeep.settle(site)
 
 
 def take_step(site: Site, action: Action) -> None:
@@ -78,5 +81,6 @@ def take_step(site: Site, action: Action) -> None:
     if action.weight == 0:
         site.await_voters()
         eventually(lambda: observe.check_state(site, site.nodes[-1], None))
+        upkeep.settle(site)
     observe.check_nodes(site)
     observe.check_audit(site, site.rng.choice(site.nodes))

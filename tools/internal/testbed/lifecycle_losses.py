@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Losing nodes, and the way back: docs/operators/recovery.md and runbooks/quorum-lost.md."""
+"""Losing nodes, and the way back that `novakmsctl doctor` and `recover` print."""
 from __future__ import annotations
 
 import lifecycle_app as app
 import lifecycle_backup as backup
 import lifecycle_custodians as custodians
+import lifecycle_doctor as doctor
 import lifecycle_rotation as rotation
+import lifecycle_upkeep as upkeep
 from devnet_demo import note
+from devnet_ways import Node
 from lifecycle_load import Load
 from lifecycle_model import Backup
 from lifecycle_observe import check_derived, check_nodes, check_state
 from lifecycle_site import UNAVAILABLE, Site, eventually, is_0_2_0
-from lifecycle_upgrade import enroll
+from lifecycle_upgrade import enroll, retire, revoke
 
 BRIEFLY = ("--timeout", "1s")  # For calls that must fail.
 
@@ -24,8 +27,10 @@ def lose_node(site: Site) -> None:
     site.kill([dead])
     app.lock(site)
     check_nodes(site)
-    site.await_health(None, site.start(1))
-    site.stop_on_chain([dead])
+    procedure = doctor.expect(site, "instance-unreachable", [dead]).command("recover")
+    site.await_health(None, doctor.expect(site, "too-few-nodes").deploy())
+    doctor.expect(site, "instance-unreachable", [dead], procedure).send()
+    doctor.finish(site, procedure)
 
 
 def lose_majority(site: Site) -> None:
@@ -35,21 +40,25 @@ def lose_majority(site: Site) -> None:
     app.as_app(site, "get", "lock", "--consistent", *BRIEFLY, expect=(UNAVAILABLE,))
     eventually(lambda: check_state(site, survivor, "the majority is lost"))
     eventually(lambda: check_derived(site, survivor))
-    backup.save(site, [survivor])
+    problem = doctor.expect(site, "majority-lost", [survivor])
+    backup.save(site, problem)
+    procedure = problem.command("recover")
     if site.rng.random() < 0.5:
         note("new nodes start before the dead ones are stopped on chain")
-        site.await_health(None, site.start(len(dead)))
+        site.await_health(None, doctor.expect(site, "too-few-nodes").deploy())
         eventually(lambda: check_state(site, survivor, "new nodes alone bring no majority back"))
-        site.stop_on_chain(dead)
-    else:
-        site.stop_on_chain(dead)
+    joined = [node for node in site.nodes if node != survivor]  # They are not voters yet.
+    doctor.expect(site, "majority-lost", [survivor], procedure, optional=joined).send()
+    if len(site.nodes) < site.size:
         site.await_voters()
-        site.start(len(dead))
+        doctor.expect(site, "too-few-nodes", procedure=procedure).deploy()
+    site.await_voters()
+    doctor.finish(site, procedure)
 
 
-def give_old_shares(site: Site) -> None:
+def give_old_shares(site: Site, step: doctor.Finding) -> None:
     """The shares of the first list and generation must not start a cluster that has rotated."""
-    custodians.give_threshold(site, site.first_shares)
+    custodians.give_threshold(site, step.command("recovery give"), site.first_shares)
     rotation.await_state(site, "missing", 0)
     site.await_health("waiting for generation")
     for node in site.nodes:
@@ -57,33 +66,53 @@ def give_old_shares(site: Site) -> None:
         note(f"{node['name']} does not serve: {site.net.unready(node)}")
 
 
-def recover(site: Site, backups: list[Backup], tries_old_shares: bool = False) -> None:
-    """Steps 3 to 7 of the recovery, on new nodes. Then the application starts again."""
+def recover(site: Site, procedure: list[str], backups: list[Backup],
+            tries_old_shares: bool = False) -> None:
+    """Brings the secret and the data to new nodes. Then the application starts again."""
+    def diagnose(cause: str) -> doctor.Finding:
+        doctor.expect(site, cause, site.nodes)
+        return doctor.expect(site, cause, site.nodes, procedure)
+
     custodians.await_collector(site)
+    step = diagnose("awaiting-shares")
     if tries_old_shares and site.model.generation > 0:
-        give_old_shares(site)
-    custodians.give_threshold(site, site.shares[site.model.generation])
+        give_old_shares(site, step)
+        step = diagnose("generation-missing")
+    custodians.give_threshold(site, step.command("recovery give"))
     site.await_health(None)
     eventually(lambda: check_derived(site, site.nodes[0]))
     refused = app.as_app(site, "get", "lock", *BRIEFLY, expect=(UNAVAILABLE,))
     note("data is not served: " + refused["error"]["message"])
-    backup.restore(site, backups)
+    backup.restore(site, diagnose("awaiting-restore"), backups)
     check_nodes(site)
     app.restart(site)
     app.lock(site)
     app.write(site)
+    if backups in ([], site.model.backups[:1]):  # Any later file has the date of an earlier backup.
+        upkeep.fix(site, doctor.expect(site, "no-backup"))
 
 
-def lose_all(site: Site, backups: list[Backup], tries_old_shares: bool) -> None:
+def lose_all(site: Site, backups: list[Backup], tries_old_shares: bool,
+             unapproved: list[Node] | None = None) -> None:
     """The dead instances stay listed until the end, and must not count toward a majority."""
     dead = site.nodes
     with Load(site, may_fail=True) as load:
         load.move_to(dead)
         site.kill(dead)
     note("everything is killed at once")
-    site.start(site.size)
-    recover(site, backups, tries_old_shares)
-    site.stop_on_chain(dead)
+    if backups:
+        backup.put_back(site, backups[-1])
+    cause, named = ("awaiting-shares", unapproved) if unapproved else ("no-node-responds", dead)
+    procedure = doctor.expect(site, cause, named).command("recover")
+    doctor.expect(site, cause, named, procedure).deploy()
+    recover(site, procedure, backups, tries_old_shares)
+    doctor.expect(site, "instance-unreachable", dead, procedure).send()
+    doctor.finish(site, procedure)
+    if unapproved:
+        rollback = doctor.expect(site, "awaiting-approval", unapproved).advises("`(upgrade .*?)`")
+        revoke(site, retire(site, [*rollback[1].split(), "--nodes", str(site.size)], unapproved),
+               was_accepted=False)
+    upkeep.settle(site, upkeep.SHARES)
 
 
 def lose_all_midway(site: Site, backups: list[Backup]) -> None:
@@ -95,10 +124,7 @@ def lose_all_midway(site: Site, backups: list[Backup]) -> None:
         waiting = site.start(1, version)
         site.await_health("custodians to approve", waiting)
         site.nodes = serving
-        lose_all(site, backups, tries_old_shares=False)
-        site.kill(waiting)
-        site.stop_on_chain(waiting)
-        site.revoke(version)
+        lose_all(site, backups, tries_old_shares=False, unapproved=waiting)
         return
     if moment == "rotation":
         note("a rotation is prepared, and is never appended")

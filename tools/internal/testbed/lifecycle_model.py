@@ -23,6 +23,7 @@ RULES = {
     "exit": "exit statuses and results of commands are true",
     "state": "a node says 'degraded' exactly without a majority, or shortly before it loses the chain",
     "audit": "the audit log has every change, and is not called complete after it has lost one",
+    "doctor": "doctor names each fault and its remedy, and finds no problem in a healthy cluster",
     "service": "the manual's commands lead back to service, and planned changes fail no call",
 }
 FAULTS_OF_0_2_0 = frozenset({"reuse", "usable", "rewrap", "stranded", "state", "audit"})
@@ -211,6 +212,11 @@ class Model:
                      "the log is not called complete, although nothing was ever lost")
         missing = self.data.events - shown
         self.require("data", not missing, f"the audit log lacks {sorted(missing)}")
+
+    def see_diagnosis(self, reported: Mapping[str, set[str]], cause: str, nodes: set[str]) -> None:
+        """reported: the names of the nodes in each finding, by its id."""
+        self.require("doctor", reported.get(cause) == nodes,
+                     f"the report must have {cause} for {sorted(nodes)}, but is {reported}")
 
     def see_state(self, source: str, says_degraded: bool, fault: str | None) -> None:
         self.require("state", says_degraded == (fault is not None),

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from attestation_lib import CLIENT_ENVIRONMENT
-from devnet_base import Failure, program, run, stop
+from devnet_base import ROOT, Failure, program, run, stop
 from devnet_chain import KMS_APP_ID
 from devnet_custody import owner_key
 from devnet_lib import Devnet
@@ -89,9 +89,13 @@ class Site:
 
     # --- commands
 
-    def command(self, words: Sequence[object], who: pathlib.Path | None) -> dict[str, Any]:
-        """Returns the arguments for subprocess. All custodians have one anchor, and others none."""
-        state = self.net.state
+    def command(self, words: Sequence[object], who: pathlib.Path | None,
+                is_advised: bool = False) -> dict[str, Any]:
+        """Returns the arguments for subprocess. All custodians have one anchor, and others none.
+        is_advised: the command is doctor or was printed by it, so 0.2.0 cannot run it."""
+        state, build = self.net.state, self.client_build
+        if is_advised:
+            build = str(ROOT / "build") if is_0_2_0(self.build) else self.build
         is_custodian = words[0] == "anchor" or who not in (None, self.owner, self.app)
         environment = {
             **CLIENT_ENVIRONMENT, "NOVAKMS_REGISTRY": state["nova_app_registry"],
@@ -99,19 +103,20 @@ class Site:
             "NOVAKMS_ANCHOR_DIR": str(self.net.dir / ("anchors" if is_custodian else "no-anchors"))}
         if "proxy" in state:
             environment["https_proxy"] = "http://" + state["proxy"]
-        if "--server-wallet" in words:
+        if "--server-wallet" in words and not is_advised:
             environment = {**CLIENT_ENVIRONMENT, "NOVAKMS_ANCHOR_DIR": environment["NOVAKMS_ANCHOR_DIR"]}
-        return {"args": [program(self.client_build, "novakmsctl"), *map(str, words),
-                         *(["--identity", who.name] if who else [])],
+        return {"args": [program(build, "novakmsctl"), *map(str, words),
+                         *(["--identity", who.name] if who and "--identity" not in words else [])],
                 "env": environment, "cwd": self.net.dir, "text": True, "start_new_session": True}
 
     def ctl(self, *words: object, who: pathlib.Path | None = None, on: Node | None = None,
-            expect: Collection[int] = (DONE,), stdin: str = "", as_json: bool = True) -> Result:
+            expect: Collection[int] = (DONE,), stdin: str = "", as_json: bool = True,
+            is_advised: bool = False) -> Result:
         """Runs novakmsctl, and retries after an unexpected transient error, as a user would."""
         words += ("--json",) if as_json else ()
         if on is not None:
             words += ("--server", on["listen"], "--server-wallet", on["wallet"])
-        command = self.command(words, who)
+        command = self.command(words, who, is_advised)
         line = "novakmsctl " + shlex.join(command["args"][1:])
         statuses: list[int] = []
 
@@ -152,10 +157,6 @@ class Site:
         stop([self.net.find_process(f"{kind}-{node['number']}")
               for kind in ("node", "odyn", "helios", "wire") for node in nodes], 0)
         self.nodes = [node for node in self.nodes if node not in nodes]
-
-    def stop_on_chain(self, nodes: list[Node]) -> None:
-        chain, registry = self.net.chain, self.net.state["nova_app_registry"]
-        chain.confirm([chain.send(registry, "stopInstance(address)", node["wallet"]) for node in nodes])
 
     def revoke(self, version: Version) -> None:
         self.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, version.number)

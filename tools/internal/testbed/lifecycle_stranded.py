@@ -7,14 +7,34 @@ import time
 import lifecycle_app as app
 import lifecycle_backup as backup
 import lifecycle_custodians as custodians
+import lifecycle_doctor as doctor
+import lifecycle_upkeep as upkeep
 from devnet_demo import note
 from lifecycle_losses import BRIEFLY, recover
 from lifecycle_model import Violation
 from lifecycle_observe import check_state
 from lifecycle_site import ANY, DEADLINE_S, DONE, PERMISSION, UNAVAILABLE, Site
-from lifecycle_upgrade import enroll
+from lifecycle_upgrade import enroll, retire, revoke
 
 WARNING_S = 2  # A node must call itself degraded for at least this long before it stops serving.
+
+
+def heed_warning(site: Site) -> None:
+    """A node has called itself degraded. A failure counts only if all nodes still serve afterwards.
+    The new backup is discarded, so that only the stranded nodes have the last writes."""
+    file = site.net.dir / "kms.backup"
+    former = file.read_bytes()
+    try:
+        found = {finding.id: finding for finding in doctor.look(site)}
+        site.model.require("doctor", "chain-stale" in found, f"chain-stale is not among {list(found)}")
+        taken = site.ctl(*found["chain-stale"].command("backup"), expect=ANY, is_advised=True)
+        site.model.require("doctor", taken.status == DONE, f"the printed backup fails: {taken.err}")
+        note("doctor reports chain-stale, and the backup is taken")
+    except Violation as violation:
+        if not any(map(site.net.unready, site.nodes)):
+            raise
+        note(f"the nodes left service too early for doctor's warning: {violation}")
+    file.write_bytes(former)
 
 
 def cut_chain(site: Site) -> None:
@@ -36,14 +56,20 @@ def cut_chain(site: Site) -> None:
             time.sleep(0.5)
     if not has_warned and silence and time.monotonic() - silence[0] < WARNING_S:
         raise silence[1]
+    if site.page(node).get("degraded"):
+        heed_warning(site)
     site.await_health("is not known")
     app.as_app(site, "derive", "path", *BRIEFLY, expect=(UNAVAILABLE, PERMISSION))
 
 
 def chain_outage(site: Site) -> None:
     cut_chain(site)
-    backup.save(site, [site.rng.choice(site.nodes)])
+    problem = doctor.expect(site, "nodes-stranded", site.nodes)
+    backup.save(site, problem)
+    problem.advises("fix the light client's upstream servers")
     site.net.order(site.net.state["provider"], "heal")
+    site.await_voters()
+    doctor.finish(site, problem.advises("run `(recover)`").groups())
 
 
 def strand(site: Site) -> None:
@@ -57,19 +83,30 @@ def strand(site: Site) -> None:
     else:
         cut_chain(site)
         site.net.way.prepare()
+    problem = doctor.expect(site, "version-revoked" if is_revoked else "nodes-stranded", stranded)
+    files, procedure = backup.save(site, problem), problem.command("recover")
     proven = [found for found in model.backups if found.is_proven][-1]
-    files = backup.save(site, stranded)
     if not files or proven.restore_count == model.restore_count:
-        files.insert(0, proven)
+        backup.put_back(site, proven)
+    if not files:
+        files = [proven]
+        procedure = doctor.expect(site, "refused", stranded, procedure).command("recover")
     if not is_revoked:
         said = custodians.give(site, *min(site.shares[model.generation].items()), expect=ANY)
         model.require("stranded", said.status != DONE, f"no node serves, but give says {said.out}")
-        site.revoke(old)
-    site.stop_on_chain(stranded)
+    doctor.expect(site, "stop", stranded, procedure).send()
+    count = doctor.expect(site, "no-node-responds", procedure=procedure).advises(
+        r"deploy (\d+) instances of an ENROLLED version that the custodians accept")[1]
     site.version, site.nodes = enroll(site), []
     custodians.anchor(site, "add", site.version)
-    custodians.anchor(site, "remove", old)
-    site.start(site.size)
-    recover(site, files)
+    if is_revoked:
+        custodians.anchor(site, "remove", old)
+    site.start(int(count))
+    recover(site, procedure, files)
+    doctor.finish(site, procedure)
     site.kill(stranded)
-    custodians.fetch_all(site)
+    upkeep.settle(site, upkeep.SHARES)
+    if is_revoked:
+        custodians.fetch_all(site)
+    else:
+        revoke(site, retire(site, ["upgrade", str(site.version.number)], []))

@@ -7,8 +7,11 @@ from typing import Any
 
 import lifecycle_app as app
 import lifecycle_custodians as custodians
+import lifecycle_doctor as doctor
+import lifecycle_upkeep as upkeep
 from devnet_chain import KMS_APP_ID
 from devnet_demo import note
+from devnet_ways import Node
 from lifecycle_load import Load
 from lifecycle_observe import await_audit
 from lifecycle_site import OTHER, Site, Version
@@ -26,6 +29,27 @@ def enroll(site: Site, **changes: Any) -> Version:
     return version
 
 
+def retire(site: Site, procedure: list[str], nodes: list[Node]) -> doctor.Finding:
+    """Follows `novakmsctl upgrade`, which must stop exactly these nodes. Returns its step revoke."""
+    while nodes:
+        step, = upkeep.settle(site, upkeep.SHARES, procedure, ["stop"])
+        site.model.require("doctor", all(node in nodes for node in step.nodes),
+                           f"upgrade stops a node that must stay: {step.said}")
+        note("upgrade stops " + ", ".join(node["name"] for node in step.nodes))
+        site.kill(step.nodes)
+        step.send()
+        site.await_voters()
+        nodes = [node for node in nodes if node not in step.nodes]
+    return upkeep.settle(site, upkeep.SHARES, procedure, ["revoke"])[0]
+
+
+def revoke(site: Site, step: doctor.Finding, was_accepted: bool = True) -> None:
+    step.send()
+    custodians.fetch_all(site, step.command("recovery fetch"))
+    if was_accepted:
+        site.ctl(*step.command("anchor remove"), is_advised=True)
+
+
 def upgrade(site: Site, **changes: Any) -> None:
     old, old_nodes = site.version, site.nodes
     new = enroll(site, **changes)
@@ -35,7 +59,8 @@ def upgrade(site: Site, **changes: Any) -> None:
         new_nodes = site.start(site.size, new)
         if old.has_approval:
             site.await_health("custodians to approve", new_nodes)
-            custodians.approve(site, new)
+            problem = doctor.expect(site, "awaiting-approval", new_nodes)
+            custodians.approve(site, problem.command("approve"))
         else:
             custodians.anchor(site, "add", new)
         site.await_voters()
@@ -43,18 +68,14 @@ def upgrade(site: Site, **changes: Any) -> None:
         site.ctl("backup", "--check", site.model.backups[0].file, who=site.owner, on=new_nodes[0])
         await_audit(site)
         load.move_to(new_nodes)  # A write to a node that is being killed has an unknown outcome.
-        for node in old_nodes:
-            site.kill([node])
-            site.stop_on_chain([node])
-            site.await_voters()
         site.version = new
         site.has_had_approval |= new.has_approval
+        procedure = doctor.expect(site, "versions-differ", old_nodes).command("upgrade")
+        last_step = retire(site, procedure, old_nodes)
         # A new instance of the old version would hand the next secret's shares to the old list.
         refused = site.ctl("rotate", "--yes", who=site.owner, expect=(OTHER,))
         note("rotate refuses: " + refused.err.strip())
-        site.revoke(old)
-        custodians.fetch_all(site)
-        custodians.anchor(site, "remove", old)
+        revoke(site, last_step)
 
 
 def switch_approval(site: Site) -> None:
