@@ -58,6 +58,7 @@ _novakmsctl_values() {
     'delete --if-version') echo 'any' ;;
     *' --if-version') echo 'absent any' ;;
     *' --ignore') echo '' ;;
+    *' --image') echo 'FILE' ;;
     *' --input-format') echo 'hex base64 raw' ;;
     *' --issued') echo '' ;;
     *' --kdf') echo 'nova-v1 nova-v2' ;;
