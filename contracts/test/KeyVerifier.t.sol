@@ -24,9 +24,10 @@ contract KeyVerifierTest is Test {
     JsonVm private constant json = JsonVm(address(vm));
 
     KeyVerifier private verifier;
+    string private file = "../tests/vectors/named-keys.json";
 
     function vectors() private view returns (string memory) {
-        return json.readFile("../tests/vectors/named-keys.json");
+        return json.readFile(file);
     }
 
     function path(uint256 index, string memory member) private pure returns (string memory) {
@@ -59,6 +60,17 @@ contract KeyVerifierTest is Test {
 
     function setUp() public {
         deploy(0);
+    }
+
+    function testAChildIsNotItsParent() public {
+        file = "../tests/vectors/child-keys.json";
+        for (uint256 i = 0; i < 5; i++) {
+            KeyVerifier.Statement memory s = statement(i);
+            address wanted = json.parseJsonAddress(vectors(), path(i, "address"));
+            assertEq(verifier.wallet(s, s.appId, s.name), wanted);
+            expect(KeyVerifier.WrongKey.selector);
+            verifier.verify(s, s.appId, "wallet");
+        }
     }
 
     function testEveryVectorVerifies() public {

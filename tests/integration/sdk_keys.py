@@ -239,8 +239,30 @@ def check_the_owners_secret(app: App) -> None:
     assert_hidden(value, result["printed"])
 
 
+def check_child_keys(app: App) -> None:
+    app.create("users", "secp256k1")
+    app.create("notes", "xaes-256-gcm")
+    for context in "ada@example.com", '"\\$1@0', "x" * (255 - len(app.sdk + "/users#")):
+        name = "users#" + context
+        secret = private_key(APP_ID, f"{app.sdk}/{name}", TYPES["secp256k1"], 1)
+        statement = app.call("GetPublicKey", name, version=1)["statement"]
+        claim = {"statement": statement, "signer": statement_signer(), "appId": str(APP_ID)}
+        assert app.ok("VerifyStatement", name, **claim)["address"].lower() == address_of(secret)
+        assert app.error("VerifyStatement", "users", **claim) == INVALID_ARGUMENT
+        for spelling in name, "users@0/secp256k1#" + context:
+            app.ok("Signer", spelling, version=1)
+            signature = decoded(app.ok("SignerSign", name, data=encoded(b"d" * 32))["signature"])
+            public = ecdsa.SigningKey.from_string(secret, ecdsa.SECP256k1).verifying_key
+            assert public.verify_digest(signature[:64], b"d" * 32)
+    assert app.error("Signer", "users#a", version=0) == INVALID_ARGUMENT
+    note = app.ok("Encrypt", "notes#a", plaintext=b"hello")["ciphertext"]
+    assert decoded(app.ok("Decrypt", "notes#a", ciphertext=note)["plaintext"]) == b"hello"
+    for context in "b", "", "a\0", "a\n", "a:1", "a#", "é", "x" * 255:
+        assert app.error("Decrypt", "notes#" + context, ciphertext=note) == INVALID_ARGUMENT
+
+
 CHECKS = [check_the_life_of_a_key, check_encryption, check_stock_age_encrypts_to_the_app,
-          check_a_jwt_library_accepts_tokens, check_the_owners_secret]
+          check_a_jwt_library_accepts_tokens, check_the_owners_secret, check_child_keys]
 
 
 # --- Ethereum ----------------------------------------------------------------------------------------
@@ -422,7 +444,7 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
                name=name, version=5)
         assert "response" in sdk.hear()
         assert sign(name) == {"signature": encoded(bytes(65))}
-    for name in "k@", "@0", "k\0@0", "k@0\0", "k@0\n", "k@0@0":
+    for name in "k@", "@0", "k\0@0", "k@0\0", "k@0\n", "k@0@0", "k#", "k#a\0", "k#a\n", "k@#a", "k#a#b":
         assert sdk.call("Sign", {"name": name})["code"] == INVALID_ARGUMENT
 
     sdk.begin("RotateKey", {"name": "k"})

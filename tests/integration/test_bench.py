@@ -57,6 +57,8 @@ def test_bench_reports_named_keys(tmp_path):
     assert list(figures["named"]) == ["xaes-256-gcm", "secp256k1", "ed25519", "p256"]
     for row in figures["named"].values():
         assert row["ratio"] == pytest.approx(row["server_cpu_us"] / row["base_cpu_us"])
+        child = row["child"]
+        assert child["ratio"] == pytest.approx(child["server_cpu_us"] / row["server_cpu_us"])
     assert figures["signers"]["newcomers"] > 0
 
 

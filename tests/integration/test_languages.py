@@ -521,6 +521,18 @@ def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Pa
     assert f"pay to {wallet}\n" in printed and f"was set by {node.wallet.lower()}\n" in printed
 
 
+def test_a_wallet_for_each_user(shop: Workshop, node: Node, agent_socket: Path) -> None:
+    page = "docs/developers/child-keys.md"
+    wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "users#42", 2, 1))
+    for language in "python", "js":
+        source, = blocks(page, language)
+        printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket, KEY_GENERATION="0")
+        assert printed.lower().split()[0] == wallet
+    lines = shell("".join(blocks(page, "sh")), shop.dir, NOVAKMS_DEV_DIR=node.dir,
+                  SIGNER=sdk_keys.statement_signer()).lower().splitlines()
+    assert lines.count(wallet) == 2 and "buy milk" in lines
+
+
 def recipe(page: str, *markers: str) -> str:
     """The page's first Python block, and then the first block with each marker."""
     sources = blocks("docs/developers/" + page, "python")

@@ -219,6 +219,18 @@ static void verify_a_statement(struct novakms *kms) {
     CHECK(novakms_statement_verify(&statement, &expected, NULL) == NOVAKMS_INVALID_ARGUMENT);
     statement.public_key_len = SIZE_MAX;
     CHECK(novakms_statement_verify(&statement, &expected, NULL) == NOVAKMS_INVALID_ARGUMENT);
+
+    char name[256], text[NOVAKMS_STATEMENT_TEXT_BYTES];
+    (void)snprintf(name, sizeof(name), "wallet#%0248d", 0);
+    const struct novakms_key_version_args ask = { .name = name, .version = 1 };
+    const struct novakms_verify_args child = { .signer = signer, .app_id = 1001, .name = name };
+    novakms_free(&key);
+    CHECK(novakms_get_public_key(kms, &ask, &key) == NOVAKMS_OK);
+    CHECK(novakms_statement_verify(key->statement, &child, NULL) == NOVAKMS_OK);
+    name[254] = '1';
+    CHECK(novakms_statement_verify(key->statement, &child, NULL) == NOVAKMS_INVALID_ARGUMENT);
+    CHECK(novakms_statement_format(key->statement, NOVAKMS_KEY_FORM_STATEMENT, text, NULL) ==
+          NOVAKMS_INVALID_ARGUMENT);
 }
 
 int main(int argc, char **argv) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The server CPU of calls with named keys, at 50 connections. Encrypt is compared with Get. A signature is
- * compared with Derive plus the signing function alone, which this process runs. All take turns in each
- * round. */
+ * compared with Derive plus the signing function alone, which this process runs. A call with a new child key
+ * is compared with the same call with its cached parent. All take turns in each round. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -15,6 +15,7 @@
 /* The figures of one key type, one for each round, in microseconds. */
 struct row {
     double call_us[BENCH_ROUNDS_MAX];
+    double child_us[BENCH_ROUNDS_MAX];
     double bare_us[BENCH_ROUNDS_MAX];
     double base_us[BENCH_ROUNDS_MAX]; /* What the call is compared with. */
 };
@@ -68,11 +69,13 @@ static RC measure(const struct bench *bench, const struct load_cfg *load, enum n
     const bool signs = type != NAMED_KEY_XAES_256_GCM;
     const struct workload call = { .kind = signs ? WORKLOAD_SIGN : WORKLOAD_ENCRYPT,
                                    .key_type = type };
+    const struct workload child = { .kind = call.kind, .key_type = type, .uses_children = true };
     const struct workload base = { .kind = signs ? WORKLOAD_DERIVE : WORKLOAD_GET };
     TRY(bench_create_key(*load, type));
     for (uint64_t round = 0; round < bench->cfg->rounds; round++) {
         TRY(measure_call(load, base, &row->base_us[round]));
         TRY(measure_call(load, call, &row->call_us[round]));
+        TRY(measure_call(load, child, &row->child_us[round]));
         TRY(signs ? measure_bare(bench, type, &row->bare_us[round]) : OK);
         row->base_us[round] += row->bare_us[round];
     }
@@ -87,6 +90,11 @@ static json_t *report(const struct row *row, const char *name, uint64_t rounds) 
                             "base_cpu_us", base_us);
     (void)printf("  %-14s %8.2f %8.2f %8.2f", name, call_us, bare_us, base_us);
     bench_report_ratios(out, row->call_us, row->base_us, rounds);
+    const double child_us = bench_median(row->child_us, rounds);
+    json_t *child = json_pack("{s:f}", "server_cpu_us", child_us);
+    (void)printf("\n    %-12s %8.2f %8s %8.2f", "child", child_us, "", call_us);
+    bench_report_ratios(child, row->child_us, row->call_us, rounds);
+    (void)json_object_set_new(out, "child", child);
     (void)fputc('\n', stdout);
     return out;
 }

@@ -120,6 +120,11 @@ static RC request_named(const struct workload *w, struct parts *parts, struct wo
         create.type = (Novakms__V1__KeyType)w->key_type;
         return pack_for(service, CREATE_KEY, &create, out);
     }
+    char child[64];
+    if (w->uses_children) {
+        (void)snprintf(child, sizeof(child), "%.16s#%llu", name, (unsigned long long)w->sequence);
+        name = child;
+    }
     memcpy(parts->value, &w->sequence, sizeof(w->sequence));
     if (w->kind == WORKLOAD_ENCRYPT) {
         Novakms__V1__EncryptRequest encrypt;
@@ -131,6 +136,7 @@ static RC request_named(const struct workload *w, struct parts *parts, struct wo
     Novakms__V1__SignRequest sign;
     novakms__v1__sign_request__init(&sign);
     sign.name = name;
+    sign.version = 1;
     sign.input = (ProtobufCBinaryData){ 32, parts->value };
     return pack_for(service, SIGN, &sign, out);
 }

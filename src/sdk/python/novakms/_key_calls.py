@@ -39,7 +39,11 @@ class _KeyCall(Call[T]):
 def checked_name(name: str) -> str:
     # The agent would cut a name at a NUL, and so use another key. The message omits the name, which
     # may be a plaintext in the wrong position.
-    if not isinstance(name, str) or not re.fullmatch(r"\w[\w./-]{0,127}", name, re.ASCII):
+    parent, mark, context = name.partition("#") if isinstance(name, str) else ("", "", "")
+    if mark and (len(name) > 255 or not re.fullmatch(r'[!"$-9;-~]+', context)):
+        raise InvalidArgument("name: a child key is NAME#CONTEXT, with at most 255 bytes; the context "
+                              "has printable ASCII characters except space, : and #")
+    if not re.fullmatch(r"\w[\w./-]{0,127}", parent, re.ASCII):
         raise InvalidArgument("name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / "
                               "and start with a letter, a digit or _")
     return name
@@ -62,9 +66,9 @@ def _moment(unix_ms: int) -> datetime:
 
 
 def _name(name: str) -> str:
-    """Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do."""
-    selector = r"@[0-9a-fA-Fx]{1,132}(/[a-z0-9-]{1,16})?\Z"
-    checked_name(re.sub(selector, "", name) if isinstance(name, str) else name)
+    """Also accepts @GENERATION and @0xPUBLIC_KEY before any #. The node decides which calls do."""
+    selector = r"\A([^#@]*)@[0-9a-fA-Fx]{1,132}(/[a-z0-9-]{1,16})?(?=#|\Z)"
+    checked_name(re.sub(selector, r"\1", name) if isinstance(name, str) else name)
     return name
 
 

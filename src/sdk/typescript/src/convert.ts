@@ -62,19 +62,24 @@ export function uint64(name: string, value: unknown): bigint {
   refuse(`${name}: must be an unsigned 64-bit integer`);
 }
 
-/** Checks the name of a named key or a secret. */
+/** Checks the name of a named key, a child key or a secret. */
 export function checkedName(name: unknown): string {
   // The agent would cut a name at a NUL, and so use another key. The message omits the name, which
   // may be a plaintext in the wrong position.
-  if (typeof name === "string" && /^\w[\w./-]{0,127}$/.test(name)) return name;
+  if (typeof name === "string" && /^\w[\w./-]{0,127}(#|$)/.test(name)) {
+    if (name.length <= 255 && /^[^#]+(#[!"$-9;-~]+)?$/.test(name)) return name;
+    refuse(
+      "name: a child key is NAME#CONTEXT, with at most 255 bytes; the context has printable ASCII characters except space, : and #",
+    );
+  }
   refuse(
     "name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / and start with a letter, a digit or _",
   );
 }
 
-/** Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do. */
+/** Also accepts @GENERATION and @0xPUBLIC_KEY before any #. The node decides which calls do. */
 export function requestName(name: string): string {
-  const selector = /@[0-9a-fA-Fx]{1,132}(\/[a-z0-9-]{1,16})?$/;
-  checkedName(typeof name === "string" ? name.replace(selector, "") : name);
+  const selector = /^([^#@]*)@[0-9a-fA-Fx]{1,132}(\/[a-z0-9-]{1,16})?(?=#|$)/;
+  checkedName(typeof name === "string" ? name.replace(selector, "$1") : name);
   return name;
 }

@@ -132,6 +132,15 @@ static void test_names_and_types(void **state) {
     for (size_t i = 0; i < TEST_ROWS(bad); i++) {
         assert_false(named_key_is_name(span_str(bad[i])));
     }
+    static const char *const bad_children[] = { "", "#a", "a#", "a#b#", "a#b:1", "a# ", "a@0#b" };
+    for (size_t i = 0; i < TEST_ROWS(bad_children); i++) {
+        assert_false(child_name_is_key(span_str(bad_children[i])));
+    }
+    struct writer child = { (uint8_t[5]){ 0 }, 0, 5 };
+    assert_ok(child_name_drop_selector(SPAN_LIT("a@1/age#b@0"), &child));
+    assert_true(span_equal(writer_span(&child), SPAN_LIT("a#b@0")));
+    assert_true(child_name_is_key(writer_span(&child)));
+    assert_false(named_key_is_name(writer_span(&child)));
     assert_true(named_key_is_name(SPAN_LIT("_Az09./-")));
     assert_true(named_key_is_name((struct span){ longest, sizeof(longest) - 1 }));
     assert_false(named_key_is_name((struct span){ longest, sizeof(longest) }));

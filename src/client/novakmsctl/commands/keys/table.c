@@ -39,7 +39,7 @@ static const struct cli_option options[] = {
 #define PUBLIC_KEY_FORMATS "hex|base64|raw|pem|jwk|address"
 #define AFTER_LOSS                                                                                 \
     "After a loss of data, NAME@GENERATION selects the key that a version had in that generation " \
-    "of the master secret."
+    "of the master secret. NAME#CONTEXT is a child key of NAME, such as one user's key."
 
 static enum ctl_exit run_as_app_or_owner(const struct ctl_options *o) {
     const bool is_owner = o->app_id != 0 || ctl_has_signing_option(o);
