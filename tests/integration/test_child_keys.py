@@ -133,7 +133,7 @@ def test_wrong_input_gets_a_clear_error(keys: Keys) -> None:
         keys.Sign("w#a", input=DIGEST)
     with fails(INVALID_ARGUMENT, "version: is required for a child"):
         keys.GetPublicKey("w#a")
-    for method, fields in ((keys.CreateKey, {"type": SECP256K1}), (keys.RotateKey, {}),
+    for method, fields in ((keys.CreateKey, {"type": SECP256K1}), (keys.RotateKey, {"from_version": 1}),
                            (keys.DisableKey, {"version": 1})):
         with fails(INVALID_ARGUMENT, "a child key has no record"):
             method("w#a", **fields)
