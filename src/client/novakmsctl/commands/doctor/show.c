@@ -100,8 +100,8 @@ static void print_instances(const struct ctl_survey *s) {
 static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
                        const struct ctl_item *item, const char *heading) {
     static const char *const actors[] = { "You run",
-                                          "KMSRegistry's owner adds --identity, --sign-with, or "
-                                          "--request and later --submit, and runs",
+                                          ("KMSRegistry's owner adds --identity, --sign-with, or "
+                                           "--request and later --submit, and runs"),
                                           "Each custodian runs" };
     const struct ctl_topic_row *topic = &ctl_topics[item->topic];
     char text[3 * CTL_LINE_BYTES] = "";
