@@ -42,7 +42,7 @@ OPTIONS = {
     "secret list": f"{CALLER} {OWNER}",
     "secret delete": f"{CALLER} {OWNER}",
     "doctor": CHECKS,
-    "upgrade": f"{CHECKS} give-up gone once safe-file vulnerable",
+    "upgrade": f"{CHECKS} give-up gone once revoke revoke-newer safe-file vulnerable",
     "recover": f"{CHECKS} give-up gone once safe-file",
     "whoami": f"{CALLER}",
     "usage": f"{CALLER}",

@@ -83,6 +83,7 @@ _novakmsctl_values() {
     'cluster init --registry') echo '' ;;
     *' --registry') echo 'FILE' ;;
     *' --request') echo 'FILE' ;;
+    *' --revoke-newer') echo '' ;;
     *' --rpc-url') echo '' ;;
     *' --safe-file') echo 'FILE' ;;
     *' --salt') echo '' ;;

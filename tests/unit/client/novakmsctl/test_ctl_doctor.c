@@ -57,6 +57,7 @@ static void build(const char *versions, const char *instances) {
         survey.versions[++survey.version_count].status = *c == 'E'   ? AUTH_VERSION_ENROLLED
                                                          : *c == 'D' ? AUTH_VERSION_DEPRECATED
                                                                      : AUTH_VERSION_REVOKED;
+        survey.versions[survey.version_count].measurement[0] = (char)('0' + survey.version_count);
     }
     for (const char *c = instances; *c != '\0'; c++) {
         if (*c >= '1' && *c <= '9') {
@@ -89,6 +90,9 @@ CHANGE(overfull, survey.unexamined_count = 1)
 CHANGE(foreign, survey.is_contract_foreign = true)
 CHANGE(other_hash, survey.secret_hash[0] = 'x')
 CHANGE(rolling, survey.node_count = 3)
+CHANGE(revoking, survey.wants_revocation = true)
+CHANGE(unwanted, revoking(n); survey.versions[2].is_unwanted = true)
+CHANGE(same_code, revoking(n); survey.versions[1].measurement[0] = '2')
 CHANGE(no_backup, n->backup_unix_s = 0)
 CHANGE(old_backup, n->backup_unix_s--)
 CHANGE(accepted, old_backup(n); survey.ignores[TOPIC_BACKUP_OLD] = true)
@@ -217,17 +221,21 @@ static struct row {
     { TO_2, "EE", "1 2W 2W 2W", NULL, "instance-unreachable --gone" },
     { TO_2, "EE", "1O 2W 2W 2W", NULL, "wait" },
     { TO_2, "EE", "1S 2W 2W 2W", NULL, "wait backup --give-up" },
-    { TO_2, "EE", "2W 2W 2W", NULL, "revoke recovery anchor revoke:1" },
+    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor --revoke" },
+    { TO_2, "EE", "2W 2W 2W", same_code, "revoke recovery revoke:1" },
+    { TO_2, "EEE", "2W 2W 2W", revoking, "revoke recovery anchor revoke:1" },
     { TO_2, "RE", "2W 2W 2W", NULL, "done doctor" },
     /* A rollback. */
     { TO_1, "EE", "1W 1W 1W 2J 2W", NULL, "stop stop:4 stop:5" },
-    { TO_1, "EE", "1W 1W 1W", NULL, "revoke recovery anchor revoke:2" },
+    { TO_1, "EE", "1W 1W 1W", revoking, "done doctor --revoke-newer" },
+    { TO_1, "ED", "1W 1W 1W", revoking, "revoke recovery anchor revoke:2" },
+    { TO_1, "EE", "1W 1W 1W", unwanted, "revoke recovery anchor revoke:2" },
     { TO_1, "RE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "1W 1W 1W", NULL, "refused" },
     /* A vulnerable version. */
     { FIX_2, "EE", "1W 1W 1W 2J", NULL, "join" },
-    { FIX_2, "EER", "1W 1W 1W 2W", NULL, "deprecate anchor deprecate:1" },
+    { FIX_2, "EERE", "1W 1W 1W 2W", NULL, "deprecate anchor deprecate:1" },
     { FIX_2, "DE", "1W 2W 2W 2W", NULL, "stop stop:1" },
     { FIX_2, "DE", "2W 2W 2W", NULL, "revoke recovery anchor revoke:1" },
     { FIX_2, "RE", "2W 2W 2W", NULL, "done rotate" },
@@ -239,6 +247,7 @@ static void describe_step(char found[static CTL_LINE_BYTES]) {
     static const char *const kinds[] = { "stop", "deprecate", "revoke" };
     const struct ctl_item *step = &report.at[0];
     assert_true(report.count > 0 && step->action[0] != '\0');
+    assert_false(step->is_last && step->change_count > 0);
     ctl_append(found, CTL_LINE_BYTES, " %s", ctl_topics[step->topic].id);
     for (size_t i = 0; i < step->line_count; i++) {
         const char *words = step->lines[i].words;

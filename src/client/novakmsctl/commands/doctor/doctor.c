@@ -109,6 +109,12 @@ static RC examine(struct run *run, struct status *why) {
     for (size_t i = 0; i < s->count; i++) {
         declare(run, &s->at[i]);
     }
+    s->wants_revocation = o->doctor.revoke || o->doctor.revoke_newer[0] != NULL;
+    for (size_t i = 1; i <= s->version_count; i++) {
+        char id[24] = "";
+        ctl_append(id, sizeof(id), "%zu", i);
+        s->versions[i].is_unwanted = is_listed(o->doctor.revoke_newer, id);
+    }
     run->report.count = 0;
     if (o->command->id == CTL_DOCTOR) {
         ctl_check_all(s, &run->report);

@@ -12,7 +12,9 @@ struct ctl_doctor_options {
     const char *gone[CTL_DOCTOR_LIST_COUNT_MAX];
     const char *give_up[CTL_DOCTOR_LIST_COUNT_MAX];
     const char *ignore[CTL_DOCTOR_LIST_COUNT_MAX];
+    const char *revoke_newer[CTL_DOCTOR_LIST_COUNT_MAX];
     uint64_t node_count; /* 0: not given. */
     bool is_vulnerable;
+    bool revoke;
     bool once;
 };

@@ -2,6 +2,7 @@
 /* Decides the next step towards a cluster that runs only one version (checks.h). A rollback is an upgrade to the
  * older version. "Old" means any other version. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "novakmsctl/commands/doctor/checks.h"
 #include "novakmsctl/commands/doctor/guard.h"
@@ -23,6 +24,23 @@ static void refuse_version(const struct plan *p, const char *status) {
                     "custodians, enroll the result, and upgrade to that version.");
 }
 
+/* A newer version without instances may be the next upgrade, so it stays unless the operator names it. */
+static bool is_kept(const struct plan *p, uint64_t id) {
+    const struct ctl_version *version = &p->s->versions[id];
+    return id == p->version_id || (id > p->version_id && version->status == AUTH_VERSION_ENROLLED &&
+                                   !version->is_unwanted && ctl_of_version(p->s, id, 0).count == 0);
+}
+
+/* Several versions can have the same code. */
+static bool is_code_kept(const struct plan *p, const char *measurement) {
+    for (uint64_t id = p->version_id; id <= p->s->version_count; id++) {
+        if (is_kept(p, id) && strcmp(p->s->versions[id].measurement, measurement) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds a step with this change for each old version that allows it. Returns NULL if none does. */
 static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
                                  enum ctl_change_kind kind) {
@@ -30,7 +48,7 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
         ctl_report_add(p->r, topic, NULL, "%s runs version %" PRIu64 ".",
                        p->old.count == 0 ? "Every node" : "A serving node", p->version_id);
     for (uint64_t id = 1; id <= p->s->version_count; id++) {
-        if (id != p->version_id && p->s->versions[id].status != AUTH_VERSION_REVOKED) {
+        if (!is_kept(p, id) && p->s->versions[id].status != AUTH_VERSION_REVOKED) {
             (void)ctl_offer_version(item, p->s, (struct ctl_change){ kind, id });
         }
     }
@@ -39,8 +57,10 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
         return NULL;
     }
     for (size_t i = 0; i < item->change_count && i + 1 < CTL_LINE_COUNT_MAX; i++) {
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor remove %s",
-                         p->s->versions[item->changes[i].id].measurement);
+        const char *measurement = p->s->versions[item->changes[i].id].measurement;
+        if (!is_code_kept(p, measurement)) {
+            ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor remove %s", measurement);
+        }
     }
     return item;
 }
@@ -89,10 +109,7 @@ static void deploy(const struct plan *p, unsigned count) {
                               "first if the release can.");
     }
     if (p->upgraded.count == 0 && ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count == 0) {
-        ctl_item_advise(item, "Each custodian adds the measurement to their anchor, if they obtain "
-                              "the same one themselves.");
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor add %s",
-                         s->versions[p->version_id].measurement);
+        ctl_item_accept_code(item, "anchor add", "");
     }
 }
 
@@ -171,29 +188,57 @@ static unsigned missing_count(const struct plan *p) {
     return p->upgraded.count == 0 ? 1 : 0;
 }
 
-static void finish(const struct plan *p) {
+static bool revoke_others(const struct plan *p) {
     struct ctl_item *item = withdraw(p, TOPIC_REVOKE, CTL_REVOKE_VERSION);
-    if (item != NULL) {
-        item->is_last = !p->is_vulnerable;
-        ctl_item_advise(item, "%s",
-                        p->is_vulnerable
-                            ? "Revoke the other versions now."
-                            : "Revoke the other versions once this one has proved itself: it has "
-                              "run under load, `backup --check` passes, and a node has joined "
-                              "since the last old one stopped.");
+    if (item == NULL) {
+        return false;
+    }
+    ctl_item_advise(item,
+                    "Revoke these versions now. Leave no revocation queued: after a rollback, "
+                    "it would strand every node. Each custodian fetches their share again, "
+                    "and removes the other code from their anchor when it is revoked.");
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+    /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
+    const struct ctl_line first = item->lines[0];
+    item->lines[0] = item->lines[item->line_count - 1];
+    item->lines[item->line_count - 1] = first;
+    return true;
+}
+
+static void advise_revocation(const struct plan *p, struct ctl_item *item) {
+    uint64_t newer_id = 0;
+    bool has_old = false;
+    for (uint64_t id = 1; id <= p->s->version_count; id++) {
+        has_old = has_old || (!is_kept(p, id) && p->s->versions[id].status != AUTH_VERSION_REVOKED);
+        newer_id = id > p->version_id && is_kept(p, id) ? id : newer_id;
+    }
+    if (has_old) {
+        ctl_item_advise(item, "Revoke the old versions once this one has proved itself: it has run "
+                              "under load, `backup --check` passes, and a node has joined since "
+                              "the last old one stopped.");
+        ctl_item_command(item, CTL_BY_OPERATOR, "--revoke");
+        ctl_item_mark_decision(item)->kind = CTL_LINE_AGAIN;
+    }
+    if (newer_id != 0) {
         ctl_item_advise(item,
-                        "Each custodian fetches their share again now, and removes the other "
-                        "code from their anchor when it is revoked, if they had accepted it.");
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
-        /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
-        const struct ctl_line first = item->lines[0];
-        item->lines[0] = item->lines[item->line_count - 1];
-        item->lines[item->line_count - 1] = first;
+                        "The newer version %" PRIu64 " is still ENROLLED. Revoke it if it "
+                        "has a flaw, or if you will not deploy it.",
+                        newer_id);
+        ctl_item_command(item, CTL_BY_OPERATOR, "--revoke-newer %" PRIu64, newer_id);
+        ctl_item_mark_decision(item)->kind = CTL_LINE_AGAIN;
+    }
+    ctl_item_advise(item, "%s",
+                    has_old || newer_id != 0 ? "A rotation must wait for the revocation."
+                                             : "All other versions are revoked.");
+}
+
+/* The last step has no transaction, because nothing would watch whether it stays safe. */
+static void finish(const struct plan *p) {
+    if ((p->is_vulnerable || p->s->wants_revocation) && revoke_others(p)) {
         return;
     }
-    item = ctl_report_add(
-        p->r, TOPIC_DONE, NULL,
-        "Every node runs version %" PRIu64 ", and all other versions are revoked.", p->version_id);
+    struct ctl_item *item = ctl_report_add(p->r, TOPIC_DONE, NULL,
+                                           "Every node runs version %" PRIu64 ".", p->version_id);
     item->is_last = true;
     ctl_item_advise(item, "Give Prometheus the URLs of the new nodes.");
     if (p->is_vulnerable) {
@@ -206,6 +251,7 @@ static void finish(const struct plan *p) {
             "If a custodian has left, or approval was switched on, rotate the master secret.");
         ctl_item_command(item, CTL_BY_OPERATOR, "doctor");
     }
+    advise_revocation(p, item);
 }
 
 void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,

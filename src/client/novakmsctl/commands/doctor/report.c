@@ -72,11 +72,26 @@ void ctl_item_command(struct ctl_item *item, enum ctl_actor actor, const char *f
     va_end(args);
 }
 
+struct ctl_line *ctl_item_mark_decision(struct ctl_item *item) {
+    ASSERT(item->line_count > 0);
+    struct ctl_line *line = &item->lines[item->line_count - 1];
+    line->needs_decision = true;
+    return line;
+}
+
+void ctl_item_accept_code(struct ctl_item *item, const char *command, const char *options) {
+    ctl_item_advise(item,
+                    "Each custodian reviews the code, and sets $MEASUREMENT to the value that "
+                    "tools/release/verify-image confirms against their own build.");
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "%s \"$MEASUREMENT\"%s", command, options);
+    (void)ctl_item_mark_decision(item);
+}
+
 void ctl_item_again(struct ctl_item *item, const struct ctl_survey *s, const char *option,
                     const struct ctl_set *set) {
     enum { ID_BYTES = 22 };
     ctl_item_command(item, CTL_BY_OPERATOR, "--%s", option);
-    struct ctl_line *line = &item->lines[item->line_count - 1];
+    struct ctl_line *line = ctl_item_mark_decision(item);
     line->kind = CTL_LINE_AGAIN;
     /* A truncated id would name another instance. The next run asks about those that do not fit. */
     for (size_t i = 0; i < s->count && strlen(line->words) + ID_BYTES < sizeof(line->words); i++) {

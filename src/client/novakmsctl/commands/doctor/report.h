@@ -20,6 +20,7 @@ struct ctl_line {
         CTL_LINE_AGAIN, /* Only has options, for another run of this procedure; for doctor, of recover. */
     } kind;
     enum ctl_actor actor;
+    bool needs_decision; /* A person must check something first. */
     char words[CTL_LINE_BYTES];
 };
 
@@ -58,6 +59,11 @@ void ctl_item_advise(struct ctl_item *item, const char *format, ...)
 /* Appends a command for the cluster. The arguments must be safe for a shell. */
 void ctl_item_command(struct ctl_item *item, enum ctl_actor actor, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Marks the last command as unfit to run unattended, and returns it. */
+struct ctl_line *ctl_item_mark_decision(struct ctl_item *item);
+/* Appends a custodian's command that accepts the code $MEASUREMENT, and says how to obtain that value. The
+ * registry's value never goes into such a command, because whoever enrolls a version chooses it. */
+void ctl_item_accept_code(struct ctl_item *item, const char *command, const char *options);
 /* Appends the command that repeats the procedure with "--option IDS", and sets needs_decision. */
 void ctl_item_again(struct ctl_item *item, const struct ctl_survey *s, const char *option,
                     const struct ctl_set *set);

@@ -83,6 +83,7 @@ struct ctl_instance {
 struct ctl_version {
     enum auth_version_status status;
     char measurement[CTL_HASH_TEXT_BYTES];
+    bool is_unwanted; /* --revoke-newer */
 };
 
 /* About 600 KiB, so keep it on the heap. */
@@ -106,7 +107,8 @@ struct ctl_survey {
 
     /* From the operator. */
     bool is_code_pinned;
-    bool has_saved_files; /* Some file node-*.unproven exists. */
+    bool wants_revocation; /* --revoke or --revoke-newer */
+    bool has_saved_files;  /* Some file node-*.unproven exists. */
     bool ignores[TOPIC_COUNT];
     unsigned node_count; /* --nodes; 0 if it is not given. */
 };

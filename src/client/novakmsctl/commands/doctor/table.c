@@ -6,7 +6,7 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/common/shared_options.h"
 
-static bool is_instance_id(struct span item) {
+static bool is_id(struct span item) {
     uint64_t id = 0;
     return bytes_parse_decimal(item, UINT64_MAX, &id).err == E_OK && item.ptr[0] != '0';
 }
@@ -29,8 +29,8 @@ static bool parse_list(const char *text, void *field, bool (*is_valid)(struct sp
     return count > 0 && ctl_append_text(text, field, CTL_DOCTOR_LIST_COUNT_MAX);
 }
 
-static bool parse_instances(const char *text, void *field) {
-    return parse_list(text, field, is_instance_id);
+static bool parse_ids(const char *text, void *field) {
+    return parse_list(text, field, is_id);
 }
 
 static bool parse_ignored(const char *text, void *field) {
@@ -53,13 +53,16 @@ static const struct cli_option options[] = {
     { "ignore", "ID[,ID]...", NULL, 0, parse_ignored, CTL_FIELD(doctor.ignore),
       "ids that doctor prints, except those about the service itself",
       "Accept these findings, such as backup-old." },
-    { "gone", "N[,N]...", NULL, 0, parse_instances, CTL_FIELD(doctor.gone), "ids of instances",
+    { "gone", "N[,N]...", NULL, 0, parse_ids, CTL_FIELD(doctor.gone), "ids of instances",
       "You have seen on the platform that these instances have exited." },
-    { "give-up", "N[,N]...", NULL, 0, parse_instances, CTL_FIELD(doctor.give_up),
-      "ids of instances",
+    { "give-up", "N[,N]...", NULL, 0, parse_ids, CTL_FIELD(doctor.give_up), "ids of instances",
       "These instances run, but will never serve again. Their data must be saved first." },
     { "vulnerable", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.is_vulnerable), "",
       "The other versions have a flaw: deprecate them early, and revoke them at once." },
+    { "revoke", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.revoke), "",
+      "End with the revocation of the older versions, and wait until it is executed." },
+    { "revoke-newer", "N[,N]...", NULL, 0, parse_ids, CTL_FIELD(doctor.revoke_newer),
+      "numbers of versions", "Like --revoke, and include these newer ENROLLED versions." },
     { "once", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.once), "",
       "Show the next step, and do not wait. --json implies this." },
 };
@@ -75,6 +78,8 @@ static const struct ctl_option_use doctor_options[] = { { .name = "nodes" }, CHE
 
 static const struct ctl_option_use upgrade_options[] = {
     { .name = "vulnerable" },
+    { .name = "revoke" },
+    { .name = "revoke-newer", .combines = true },
     { .name = "nodes",
       .help = "Keep N nodes, and replace one at a time. Default: all new nodes start first." },
     PROCEDURE_USES,
