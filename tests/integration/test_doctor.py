@@ -3,10 +3,15 @@
 approval on, and each leaves it in service. test_ctl_doctor.c has the table of states."""
 import contextlib
 import dataclasses
+import http.server
+import itertools
 import json
+import pathlib
 import re
 import shlex
 import subprocess
+import threading
+import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
@@ -57,12 +62,20 @@ class Operator:
 
     @contextlib.contextmanager
     def follow(self, line: str) -> Iterator[Iterator[str]]:
-        with subprocess.Popen(**self.shell(f"timeout {2 * DEADLINE_S} {line}"),
-                              stdout=subprocess.PIPE) as process:
+        """Yields the output. Each wait for a line has its own deadline."""
+        def read() -> str:
+            assert process.stdout is not None
+            timer = threading.Timer(DEADLINE_S, process.terminate)
+            timer.start()
             try:
-                assert process.stdout is not None
-                yield iter(process.stdout)
-                assert process.wait() == 0
+                return str(process.stdout.readline())
+            finally:
+                timer.cancel()
+
+        with subprocess.Popen(**self.shell(line), stdout=subprocess.PIPE) as process:
+            try:
+                yield itertools.islice(iter(read, ""), 2000)
+                assert process.wait(DEADLINE_S) == 0
             finally:
                 process.terminate()
 
@@ -108,6 +121,43 @@ def test_a_healthy_cluster_has_only_advice(operator: Operator) -> None:
     assert "majority" in operator.type(f"novakmsctl recover --give-up {ids[0]} --give-up {ids[1]}", 1)
 
 
+def test_the_cluster_file_must_name_the_clusters_contracts(operator: Operator) -> None:
+    net = operator.site.net
+    text = pathlib.Path(net.state["cluster_file"]).read_text()
+    for name in "kms_registry", "kms_generations":
+        (net.dir / "other.cluster").write_text(re.sub(f"{name}=.*", f"{name}=0x{'12' * 20}", text))
+        problem = operator.find("novakmsctl doctor --cluster other.cluster", "contract-mismatch")
+        assert name in problem["detail"]
+
+
+def test_an_unreadable_contract_is_not_healthy(operator: Operator) -> None:
+    state = operator.site.net.state
+
+    class Provider(http.server.BaseHTTPRequestHandler):
+        """Fails only the reads of KMSRegistry."""
+
+        def do_POST(self) -> None:
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            if state["kms_registry"].lower().encode() in body:
+                self.send_error(503)
+                return
+            request = urllib.request.Request(
+                state["rpc_url"], body, {"Content-Type": "application/json"})
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(response.read())
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            for command, status in ("nodes", 0), ("doctor", 5):
+                operator.type(f"novakmsctl {command} --rpc-url http://127.0.0.1:{server.server_port}",
+                              status)
+        finally:
+            server.shutdown()
+
+
 def test_a_printed_command_keeps_the_options_but_no_api_key(operator: Operator) -> None:
     state = operator.site.net.state
     line = "env -u NOVAKMS_REGISTRY novakmsctl recover " + shlex.join([
@@ -127,8 +177,9 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
     with operator.follow(f"novakmsctl upgrade {new.number} --vulnerable --safe-file batch.json") as out:
         read_until(out, "deploy 3 instances")
         site.start(3, new)
-        line = read_until(out, f"novakmsctl approve {site.measurement(new)}")
-        custodians.approve(site, shlex.split(line)[1:])
+        line = read_until(out, r'novakmsctl approve "\$MEASUREMENT"')
+        assert operator.find("novakmsctl doctor", "awaiting-approval")["commands"][0]["needs_decision"]
+        custodians.approve(site, new, shlex.split(line)[1:])
         read_until(out, "Deprecate version 1")
         operator.send(eventually("the batch", operator.batch))
         while old:
@@ -146,6 +197,35 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
     assert operator.batch() == []
     assert "REVOKED" in operator.type("novakmsctl upgrade 1", 1)
     operator.await_health()
+
+
+def test_transactions_that_are_no_longer_safe_are_withdrawn(operator: Operator) -> None:
+    site = operator.site
+    spare = enroll(site)
+    line = f"novakmsctl upgrade {site.version.number} --safe-file batch.json"
+    assert operator.find(line + " --revoke", "done")["transactions"] == []
+
+    def stop(number: str) -> None:
+        site.net.platform("updateInstanceStatus(uint256,uint8)", int(number), 1)  # STOPPED
+
+    with operator.follow(f"{line} --revoke-newer {spare.number}") as out:
+        read_until(out, f"Revoke version {spare.number}")
+        leavers = site.start(1, spare)
+        read_until(out, "Do not act on the transactions above")
+        leaver, = re.findall(r"\d+", read_until(out, "step: stop"))
+        site.kill(site.nodes[:1])
+        read_until(out, "Do not act on the transactions above")
+        lost, = re.findall(r"\d+", read_until(out, "step: instance-unreachable"))
+        assert operator.batch() == []
+        site.kill(leavers)
+        stop(lost)
+        read_until(out, rf"--revoke-newer {spare.number} --gone {leaver}\b")  # The stop does not return.
+        stop(leaver)
+        site.start(1)
+        read_until(out, f"Revoke version {spare.number}")
+        operator.send(operator.batch())
+        read_until(out, "step: done")
+    site.await_voters()
 
 
 def test_three_commands_lead_through_a_total_loss(operator: Operator) -> None:
@@ -177,6 +257,7 @@ def test_revoked_nodes_are_given_up_only_with_their_data_saved(operator: Operato
     site.revoke(site.version)
     site.await_health("not a member")
     problem = operator.find("novakmsctl doctor", "version-revoked")
+    assert "Undo the revocation" in problem["transactions"][0]["purpose"]
     *saves, give_up = commands(problem)
     for save in saves:
         assert "last copy of some data" in operator.type(give_up, 1)

@@ -177,7 +177,11 @@ class Reader(LightDevnet):
             self.kill_instances(ids)
             self.safe.execute_batch(self.dir / "loaded.json")
             stopped.update(ids)
+
+    def revoke(self, guide: Iterator[str]) -> None:
         read_until(guide, "step: revoke")
+        self.execute()
+        read_until(guide, "step: done")
 
 
 @pytest.fixture(scope="module")
@@ -229,10 +233,11 @@ def test_upgrade(reader: Reader) -> None:
             reader.await_new_nodes()
             reader.type(3)
             reader.retire_three(guide)
+            assert "Revoke version" not in "".join(guide)
         reader.custodians(FIRST)  # anchor add
         reader.custodians(FIRST)  # fetch
-        assert "Revoke version 1" in reader.type()
-        reader.execute()
+        with reader.follow() as guide:
+            reader.revoke(guide)
         reader.custodians(FIRST)  # anchor remove
         reader.until(reader.take(), "No problem was found")
 
@@ -249,7 +254,7 @@ def test_a_custodian_leaves(reader: Reader) -> None:
             reader.custodians(SECOND)  # anchor add
             reader.custodians(SECOND)  # fetch
             reader.retire_three(guide)
-        reader.execute()
+            reader.revoke(guide)
         reader.custodians(SECOND[:-1])  # anchor remove
         reader.until("novakmsctl rotate --status", "no rotation is in progress")
         reader.type()

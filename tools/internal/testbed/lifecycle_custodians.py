@@ -60,7 +60,8 @@ def check_leavers(site: Site) -> None:
         note(f"Custodian {number} has left, and is refused: {refused['error']['message']}")
 
 
-def approve(site: Site, printed: Sequence[str]) -> None:
+def approve(site: Site, version: Version, printed: Sequence[str]) -> None:
+    printed = [site.measurement(version) if word == "$MEASUREMENT" else word for word in printed]
     for number in site.rng.sample(site.version.custodians, site.version.threshold):
         run(site, number, [*printed, "--yes"], True)
 

@@ -40,7 +40,8 @@ def retire(site: Site, procedure: list[str], nodes: list[Node]) -> doctor.Findin
         step.send()
         site.await_voters()
         nodes = [node for node in nodes if node not in step.nodes]
-    return upkeep.settle(site, upkeep.SHARES, procedure, ["revoke"])[0]
+    done, = upkeep.settle(site, upkeep.SHARES, procedure, ["done"])
+    return doctor.expect(site, "revoke", procedure=done.command("upgrade"))
 
 
 def revoke(site: Site, step: doctor.Finding, was_accepted: bool = True) -> None:
@@ -60,7 +61,7 @@ def upgrade(site: Site, **changes: Any) -> None:
         if old.has_approval:
             site.await_health("custodians to approve", new_nodes)
             problem = doctor.expect(site, "awaiting-approval", new_nodes)
-            custodians.approve(site, problem.command("approve"))
+            custodians.approve(site, new, problem.command("approve"))
         else:
             custodians.anchor(site, "add", new)
         site.await_voters()

@@ -10,9 +10,9 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "crypto/generation.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/approval.pb-c.h"
-#include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/output.h"
 
@@ -157,6 +157,42 @@ void ctl_nodes_ask(const struct ctl_options *o, struct ctl_nodes *nodes) {
         ASSERT(node->standing == CTL_NODE_ACCEPTED ||
                (node->status.message == NULL && node->recovery.message == NULL));
     }
+}
+
+static bool is_valid_entry(const Novakms__V1__GenerationEntry *entry) {
+    return entry != NULL && entry->generation >= 1 && entry->generation <= GENERATION_MAX &&
+           entry->hash.len == GENERATION_HASH_BYTES &&
+           entry->parent_hash.len == GENERATION_HASH_BYTES &&
+           entry->encrypted_parent.len == GENERATION_SECRET_BYTES;
+}
+
+static bool is_valid_pending(const Novakms__V1__PendingRotation *pending) {
+    bool is_valid = pending->generation != NULL && is_valid_entry(pending->generation->entry);
+    for (size_t i = 0; is_valid && i < pending->n_voters; i++) {
+        is_valid = pending->voters[i]->wallet.len == WALLET_BYTES;
+    }
+    return is_valid;
+}
+
+const Novakms__V1__GetRotationResponse *ctl_node_rotation(const struct ctl_node *node) {
+    const Novakms__V1__GetRotationResponse *view =
+        (const Novakms__V1__GetRotationResponse *)node->rotation.message;
+    if (view == NULL) {
+        return NULL;
+    }
+    const size_t contract_len = view->generations_contract.len;
+    bool is_valid = view->newest_generation <= GENERATION_MAX &&
+                    view->entry_count <= GENERATION_MAX &&
+                    (view->kms_registry.len == WALLET_BYTES || view->is_development) &&
+                    (contract_len == 0 || contract_len == WALLET_BYTES) &&
+                    (view->pending == NULL || is_valid_pending(view->pending));
+    for (size_t i = 0; is_valid && i < view->n_held; i++) {
+        is_valid = is_valid_entry(view->held[i]->entry);
+    }
+    for (size_t i = 0; is_valid && i < view->n_missing; i++) {
+        is_valid = is_valid_entry(view->missing[i]);
+    }
+    return is_valid ? view : NULL;
 }
 
 void ctl_nodes_ask_rotation(struct ctl_nodes *nodes) {

@@ -10,6 +10,7 @@
 #include "libnovakms/members.h"
 #include "novakms/v1/node.pb-c.h"
 #include "novakms/v1/recovery.pb-c.h"
+#include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/common/options.h"
 
 /* The result of a call; zeroed if it was not made. Must not move during the call. */
@@ -88,6 +89,8 @@ bool ctl_nodes_warn_of_revoked(const struct ctl_nodes *nodes);
 size_t ctl_nodes_ignored_count(const struct ctl_nodes *nodes);
 /* Calls GetRotation in parallel on the nodes that responded to ctl_nodes_ask. */
 void ctl_nodes_ask_rotation(struct ctl_nodes *nodes);
+/* Returns the node's response; NULL if the call failed or the response is malformed. */
+const Novakms__V1__GetRotationResponse *ctl_node_rotation(const struct ctl_node *node);
 /* Return the node's responses, or NULL if the call failed. */
 const Novakms__V1__GetStatusResponse *ctl_node_status(const struct ctl_node *node);
 const Novakms__V1__GetRecoveryResponse *ctl_node_recovery(const struct ctl_node *node);

@@ -13,6 +13,7 @@
 
 static struct ctl_survey survey;
 static struct ctl_report report;
+static const Novakms__V1__GetRotationResponse *const no_views[CTL_INSTANCE_COUNT_MAX] = { 0 };
 
 /* An instance is written as its version and some of these letters. Without a capital, it is silent. */
 static const unsigned letters[128] = {
@@ -40,6 +41,7 @@ static void add_instance(uint64_t version_id) {
     node->version_id = version_id;
     node->traits =
         survey.versions[version_id].status == AUTH_VERSION_REVOKED ? IS_REVOKED : IS_MEMBER;
+    node->verdicts[TOPIC_LAG] = node->verdicts[TOPIC_DATA_DIFFERS] = CTL_PASSES;
     node->threshold = 2;
     node->custodian_count = node->fetched_count = 3;
     node->backup_unix_s = NOW_S - 3600;
@@ -103,7 +105,12 @@ CHANGE(lossy, survey.ignores[TOPIC_UNSAVED] = true)
 CHANGE(lossy_one_share, lossy(n); one_share(n))
 CHANGE(no_custodians, n->threshold = 0)
 CHANGE(missing, n->missing_generation = 1)
-CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0)
+CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0; ctl_note_generations(&survey, no_views))
+CHANGE(no_contract, survey.has_contract = false)
+CHANGE(wrong_file, survey.wrong_entry = "kms_generations")
+CHANGE(unproven, n->verdicts[TOPIC_ATTESTATION_MISSING] = CTL_FAILS)
+CHANGE(no_lag, n->verdicts[TOPIC_LAG] = CTL_NOT_REPORTED)
+CHANGE(stripped, n->traits &= ~(unsigned)REPORTS_BACKUPS; n->verdicts[TOPIC_NO_PAGES] = CTL_FAILS)
 CHANGE(unequal, n->store_bytes_max = 1000 * n->id)
 CHANGE(three_voters, n->voter_count = 3)
 CHANGE(no_voters, n->voter_count = 0)
@@ -115,6 +122,7 @@ CHANGE(rotating, n->verdicts[TOPIC_ROTATION] = CTL_FAILS)
 CHANGE(takeover, n->verdicts[TOPIC_TAKEOVER] = CTL_FAILS)
 CHANGE(forged, survey.at[3].verdicts[TOPIC_ATTESTATION_FAILED] = CTL_FAILS)
 CHANGE(disowned, n->traits |= IS_TRUSTED)
+CHANGE(disowned_voters, disowned(n); n->voter_count = 4; n->reaches.has[0] = n->reaches.has[1] = true)
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -221,10 +229,27 @@ static struct row {
     { TO_2, "EE", "1 2W 2W 2W", NULL, "instance-unreachable --gone" },
     { TO_2, "EE", "1O 2W 2W 2W", NULL, "wait" },
     { TO_2, "EE", "1S 2W 2W 2W", NULL, "wait backup --give-up" },
-    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor --revoke" },
+    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor recovery --revoke" },
     { TO_2, "EE", "2W 2W 2W", same_code, "revoke recovery revoke:1" },
     { TO_2, "EEE", "2W 2W 2W", revoking, "revoke recovery anchor revoke:1" },
     { TO_2, "RE", "2W 2W 2W", NULL, "done doctor" },
+    /* What is not verified is not done. */
+    { DOCTOR, "E", "1W 1W 1W", no_contract, "contract-mismatch" },
+    { DOCTOR, "E", "1W 1W 1W", wrong_file, "contract-mismatch" },
+    { RECOVER, "E", "1W 1W 1W 1W", forged, "attestation-failed verify" },
+    { RECOVER, "E", "1W 1W 1W", unproven, "attestation-missing verify" },
+    { RECOVER, "E", "1W 1W 1W", other_hash, "secret-changed" },
+    { RECOVER, "E", "1W 1W 1W", no_contract, "contract-mismatch" },
+    { TO_2, "EE", SIX, other_hash, "secret-changed" },
+    { TO_2, "EE", SIX, no_lag, "wait" },
+    { TO_2, "EE", SIX, stripped, "pages-unreadable" },
+    /* Code that the operator rejects. */
+    { TO_2, "EE", "1O 2W 2W 2W", disowned, "wait --give-up" },
+    { RECOVER, "EE", "1Ou 2W 2W 2W", NULL, "refused" },
+    { RECOVER, "EE", "1Ou 2W 2W 2W", disowned, "stop stop:1" },
+    { RECOVER, "EE", "1Ou 2C", disowned, "refused" },
+    { RECOVER, "EE", "1Ou 1O 2W 2W", disowned_voters, "stop stop:1" },
+    { RECOVER, "EE", "1Ou 1Ou 2W 2W", disowned_voters, "refused" },
     /* A rollback. */
     { TO_1, "EE", "1W 1W 1W 2J 2W", NULL, "stop stop:4 stop:5" },
     { TO_1, "EE", "1W 1W 1W", revoking, "done doctor --revoke-newer" },
@@ -234,6 +259,7 @@ static struct row {
     { TO_1, "DE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "1W 1W 1W", NULL, "refused" },
     /* A vulnerable version. */
+    { FIX_2, "RE", "1S 2C", NULL, "version-revoked backup --give-up" },
     { FIX_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { FIX_2, "EERE", "1W 1W 1W 2W", NULL, "deprecate anchor deprecate:1" },
     { FIX_2, "DE", "1W 2W 2W 2W", NULL, "stop stop:1" },
@@ -251,6 +277,11 @@ static void describe_step(char found[static CTL_LINE_BYTES]) {
     ctl_append(found, CTL_LINE_BYTES, " %s", ctl_topics[step->topic].id);
     for (size_t i = 0; i < step->line_count; i++) {
         const char *words = step->lines[i].words;
+        const bool accepts_code =
+            strstr(words, "approve") == words || strstr(words, "anchor add") == words;
+        assert_int_equal(strstr(words, "\"$MEASUREMENT\"") != NULL, accepts_code);
+        assert_int_equal(step->lines[i].needs_decision,
+                         accepts_code || words[0] == '-' || strstr(words, "restore") == words);
         ctl_append(found, CTL_LINE_BYTES, " %.*s", (int)strcspn(words, " "), words);
     }
     for (size_t i = 0; i < step->change_count; i++) {
@@ -283,7 +314,8 @@ static void test_row(void **state) {
         ctl_plan_recovery(&survey, &report);
         describe_step(found);
     } else {
-        ctl_plan_upgrade(&survey, &report, row->command == TO_1 ? 1 : 2, row->command == FIX_2);
+        survey.is_vulnerable = row->command == FIX_2;
+        ctl_plan_upgrade(&survey, &report, row->command == TO_1 ? 1 : 2);
         describe_step(found);
     }
     assert_string_equal(found + 1, row->want);
@@ -336,14 +368,96 @@ static void test_foreign_and_broken_pages_count_as_none(void **state) {
     assert_int_equal(ctl_failing(&survey, TOPIC_NO_PAGES).count, 4);
 }
 
+#define LAG "nova_kms_replication_lag_seconds 0.000\nnova_kms_replication_member_alarms 0\n"
+#define BACKUP \
+    "nova_kms_backup_timestamp_seconds 1\nnova_kms_backup_permission_expiry_timestamp_seconds 0\n"
+
+static void test_a_page_must_have_the_metrics_of_its_release(void **state) {
+    static const struct {
+        const char *release;
+        const char *metrics;
+        enum ctl_verdict want;
+    } cases[] = {
+        { "0.1.0", METRICS LAG, CTL_PASSES },
+        { "0.2.0", METRICS LAG, CTL_FAILS },
+        { "0.2.0", METRICS BACKUP, CTL_FAILS },
+        { "0.2.0", METRICS LAG BACKUP, CTL_PASSES },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        build("E", "1J");
+        ctl_append(survey.at[0].release, sizeof(survey.at[0].release), "%s", cases[i].release);
+        ctl_note_pages(&survey, 0, SPAN_LIT(OLD_PAGE), span_str(cases[i].metrics));
+        assert_int_equal(survey.at[0].verdicts[TOPIC_NO_PAGES], cases[i].want);
+    }
+}
+
+static void test_the_file_of_a_working_node_expires_during_a_run(void **state) {
+    (void)state;
+    build("E", "1W 1S");
+    assert_true(ctl_save_is_recent(&survey, &survey.at[0], NOW_S - 3600, NOW_S - 9000));
+    assert_false(ctl_save_is_recent(&survey, &survey.at[0], NOW_S - 3601, NOW_S - 9000));
+    assert_true(ctl_save_is_recent(&survey, &survey.at[1], NOW_S - 9000, NOW_S - 9000));
+    assert_false(ctl_save_is_recent(&survey, &survey.at[1], NOW_S - 3601, NOW_S));
+}
+
+struct generations {
+    Novakms__V1__GetRotationResponse view;
+    Novakms__V1__HeldGeneration *list[3];
+    Novakms__V1__HeldGeneration held[3];
+    Novakms__V1__GenerationEntry entries[3];
+    uint8_t hashes[3][2];
+};
+
+/* Each pair of letters is the hash of a parent, and of a generation in use. */
+static void hold(struct generations *g, const char *pairs) {
+    *g = (struct generations){ .view = { .held = g->list, .n_held = (strlen(pairs) + 1) / 3 } };
+    for (size_t i = 0; i < g->view.n_held; i++) {
+        memcpy(g->hashes[i], pairs + 3 * i, 2);
+        g->entries[i].parent_hash = (ProtobufCBinaryData){ 1, &g->hashes[i][0] };
+        g->entries[i].hash = (ProtobufCBinaryData){ 1, &g->hashes[i][1] };
+        g->held[i] = (Novakms__V1__HeldGeneration){ .entry = &g->entries[i], .is_used = true };
+        g->list[i] = &g->held[i];
+    }
+}
+
+static void test_the_last_copy_of_a_generation_is_not_given_up(void **state) {
+    static const struct {
+        const char *leaver;
+        const char *keeper;
+        uint32_t fetched_count;
+        bool may_stop;
+    } cases[] = {
+        { "ab bc", "ab bc cd", 1, true },    { "ab bc", "ab bd", 1, false },
+        { "ab bc", "ab bd", 2, true },       { "ab bc bd", "ab bd", 3, false },
+        { "ab bc bd", "ab bc bd", 0, true },
+    };
+    static struct generations leaver;
+    static struct generations keeper;
+    const Novakms__V1__GetRotationResponse *const views[] = { &leaver.view, &keeper.view, NULL };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        build("E", "1Sus 1W 1W");
+        hold(&leaver, cases[i].leaver);
+        hold(&keeper, cases[i].keeper);
+        survey.at[0].fetched_count = cases[i].fetched_count;
+        ctl_note_generations(&survey, views);
+        ctl_plan_recovery(&survey, &report);
+        assert_int_equal(report.at[0].change_count, cases[i].may_stop);
+    }
+}
+
 int main(void) {
-    struct CMUnitTest tests[3 + ROW_COUNT] = {
+    struct CMUnitTest tests[6 + ROW_COUNT] = {
+        cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
+        cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
+        cmocka_unit_test(test_the_last_copy_of_a_generation_is_not_given_up),
         cmocka_unit_test(test_a_version_that_may_run_is_not_withdrawn),
         cmocka_unit_test(test_a_metric_passes_only_if_it_is_reported),
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[3 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[6 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -132,8 +132,8 @@ static bool check_stranded(const struct ctl_survey *s, struct ctl_report *r) {
             "those servers are gone for good, new nodes need a version that names others.");
     } else if (ctl_offer_version(item, s,
                                  (struct ctl_change){ CTL_DEPRECATE_VERSION, revoked_id })) {
-        ctl_item_advise(
-            item, "If the revocation was a mistake, deprecating the version brings them back.");
+        ctl_item_advise(item, "The transaction undoes the revocation, and their code serves again. "
+                              "Send it only if the revocation was a mistake.");
     }
     ctl_item_advise(
         item,
@@ -178,6 +178,7 @@ static void report_restore(const struct ctl_survey *s, struct ctl_report *r,
         }
         ctl_item_command(item, CTL_BY_OWNER, "restore kms.backup%s",
                          s->has_saved_files ? " node-*.unproven" : "");
+        (void)ctl_item_mark_decision(item);
     }
 }
 
@@ -217,10 +218,8 @@ static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint
 static bool may_have_data(const struct ctl_survey *s) {
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *node = &s->at[i];
-        const bool is_disowned = ctl_instance_is(node, IS_TRUSTED, 0) &&
-                                 node->verdicts[TOPIC_ATTESTATION_FAILED] != CTL_PASSES;
         if (ctl_instance_is(node, IS_MEMBER | HAS_SECRET, AWAITS_RESTORE) ||
-            (ctl_instance_is(node, IS_OPAQUE, 0) && !is_disowned)) {
+            (ctl_instance_is(node, IS_OPAQUE, 0) && !ctl_instance_is_disowned(node))) {
             return true;
         }
     }
@@ -396,7 +395,9 @@ void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
         return;
     }
     ctl_check_members(s, r);
-    if (r->count == 0 && !ctl_check_verdicts(s, r, TOPIC_NO_PAGES)) {
+    if (r->count == 0 && !ctl_check_verdicts(s, r, TOPIC_ATTESTATION_FAILED) &&
+        !ctl_check_verdicts(s, r, TOPIC_ATTESTATION_MISSING) && !ctl_check_secret(s, r) &&
+        !ctl_check_contract(s, r) && !ctl_check_verdicts(s, r, TOPIC_NO_PAGES)) {
         struct ctl_item *item = ctl_report_add(
             r, TOPIC_DONE, NULL, "The cluster serves keys and data, and has its majority.");
         item->is_last = true;

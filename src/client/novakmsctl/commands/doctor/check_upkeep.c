@@ -29,7 +29,8 @@ static const struct {
                                    "secret as leaked.",
                                    "verify" },
     [TOPIC_ATTESTATION_MISSING] = { "These instances supply no attestation document.",
-                                    "Find the reason. Releases before 0.2.0 need an upgrade.",
+                                    "Find the reason. Releases before 0.2.0 need an upgrade, and "
+                                    "until then --ignore attestation-missing.",
                                     "verify" },
     [TOPIC_FORMER_SECRET] = { "These nodes keep a former master secret.",
                               "Decide which secret the cluster needs before you replace any node.",
@@ -66,7 +67,7 @@ static const struct {
                                "Keep the applications' images, and upgrade to a release that knows "
                                "it.",
                                NULL },
-    [TOPIC_NO_PAGES] = { "/status or /metrics of these nodes cannot be read.",
+    [TOPIC_NO_PAGES] = { "/status or /metrics of these nodes cannot be read, or are incomplete.",
                          "Allow both paths at their registered URLs.", NULL },
     [TOPIC_APPROVAL_OFF] = { "The build does not require approval of new code.",
                              "Consider `approval on` for the next version.", NULL },
@@ -109,15 +110,13 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     struct ctl_item *item =
         ctl_report_add(r, TOPIC_UNAPPROVED, &waiting, "Version %" PRIu64 " is not admitted; %s.",
                        version_id, tally != NULL ? tally : "each instance reports why");
-    ctl_item_advise(item, "If you did not enroll it, find out who did. Otherwise each custodian "
-                          "reviews the code, and approves it only if they obtain the same "
-                          "measurement themselves. Approved code gets every key.");
+    ctl_item_advise(item,
+                    "If you did not enroll it, find out who did. Approved code gets every key.");
     const uint64_t serving_id = ctl_main_version(s, IS_WORKING, 0);
     if (serving_id != version_id) {
         ctl_item_advise(item, "To withdraw it instead, run `upgrade %" PRIu64 "`.", serving_id);
     }
-    ctl_item_command(item, CTL_BY_CUSTODIAN, "approve %s --identity key.txt",
-                     s->versions[version_id].measurement);
+    ctl_item_accept_code(item, "approve", " --identity key.txt");
     return true;
 }
 
@@ -250,28 +249,57 @@ static void check_memory(const struct ctl_survey *s, struct ctl_report *r) {
     }
 }
 
-static void check_contract(const struct ctl_survey *s, struct ctl_report *r) {
+bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set foreign = ctl_failing(s, TOPIC_CONTRACT);
+    const char *detail = NULL;
+    if (s->ignores[TOPIC_CONTRACT]) {
+        return false;
+    }
+    if (!s->has_contract) {
+        detail = "The app's dappContract does not respond as a KMSRegistry.";
+    } else if (s->is_contract_foreign) {
+        detail = "KMSRegistry names another app or NovaAppRegistry.";
+    } else if (foreign.count > 0) {
+        detail = "These nodes' KMSRegistry is not the app's dappContract.";
+    }
+    if (detail != NULL) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_CONTRACT, &foreign, "%s", detail),
+            "Compare the build's trust roots with the app's form on the platform, and with "
+            "KMSRegistry's kmsAppId() and novaAppRegistry().");
+    } else if (s->wrong_entry != NULL) {
+        ctl_item_advise(
+            ctl_report_add(r, TOPIC_CONTRACT, NULL,
+                           "The cluster uses another contract than %s in the cluster file.",
+                           s->wrong_entry),
+            "Compare the file and the build's trust roots with your own records.");
+    }
+    return detail != NULL || s->wrong_entry != NULL;
+}
+
+bool ctl_check_secret(const struct ctl_survey *s, struct ctl_report *r) {
     struct ctl_set changed = { 0 };
-    for (size_t i = 0; s->has_contract && i < s->count; i++) {
+    if (!s->has_contract || s->is_contract_foreign) {
+        return ctl_check_contract(s, r);
+    }
+    for (size_t i = 0; !s->ignores[TOPIC_SECRET_CHANGED] && i < s->count; i++) {
         if (ctl_instance_is(&s->at[i], IS_MEMBER | HAS_SECRET, 0) &&
             strcmp(s->at[i].secret_hash, s->secret_hash) != 0) {
             ctl_set_add(&changed, i);
         }
     }
-    if (s->is_contract_foreign || foreign.count > 0) {
-        ctl_item_advise(
-            ctl_report_add(r, TOPIC_CONTRACT, &foreign, "%s",
-                           s->is_contract_foreign
-                               ? "KMSRegistry names another app or NovaAppRegistry."
-                               : "These nodes' KMSRegistry is not the app's dappContract."),
-            "Compare the build's trust roots with the app's form on the platform, and with "
-            "KMSRegistry's kmsAppId() and novaAppRegistry().");
-    } else if (changed.count > 0) {
+    if (changed.count > 0) {
         ctl_item_advise(
             ctl_report_add(r, TOPIC_SECRET_CHANGED, &changed,
                            "The hash on chain is not that of these nodes' master secret."),
             "Stop no node, and find out who has reset the hash.");
+    }
+    return changed.count > 0;
+}
+
+static void check_chain(const struct ctl_survey *s, struct ctl_report *r) {
+    if (!ctl_check_contract(s, r)) {
+        (void)ctl_check_secret(s, r);
     }
     if (!s->has_contract) {
         (void)ctl_report_add(
@@ -338,6 +366,6 @@ void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
     }
     check_permission(s, r);
     check_memory(s, r);
-    check_contract(s, r);
+    check_chain(s, r);
     list_unchecked(s, r);
 }

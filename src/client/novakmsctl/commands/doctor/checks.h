@@ -10,8 +10,7 @@
 void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r);
 /* These two add at least one item, and the first is the next step. */
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r);
-void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
-                      bool is_vulnerable);
+void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
 
 /* ---- Whether the cluster serves (check_service.c) ---- */
 
@@ -31,6 +30,9 @@ void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
 /* Reports the instances whose verdict on this topic is CTL_FAILS, unless the operator ignores the topic. */
 bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum ctl_topic topic);
 bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
+bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r);
+/* Reports members whose master secret is not the one on chain, or that there is no contract to compare with. */
+bool ctl_check_secret(const struct ctl_survey *s, struct ctl_report *r);
 bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports a list of custodians that cannot recover the secret; with wants_all, also a single missing share. */
 bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,

@@ -24,17 +24,15 @@
 #define WAIT_MS_MAX (7ull * 86400 * 1000)
 /* The consecutive failures to read the chain after which the command gives up. */
 #define FAILURE_COUNT_MAX 30u
-/* An older node-ID.unproven may be from an earlier incident. */
-#define SAVED_AGE_S_MAX 3600
 
 struct run {
     const struct ctl_options *o;
     struct ctl_nodes *nodes;
-    time_t started_unix_s;
+    uint64_t started_unix_s;
     struct ctl_survey survey;
     struct ctl_report report;
-    struct ctl_item shown;   /* The last step that was printed. */
-    struct ctl_item leaving; /* The last step that told the operator to shut nodes down. */
+    struct ctl_item shown; /* The last step that was printed. */
+    bool is_shutdown;      /* That step tells the operator to shut nodes down. */
 };
 
 uint64_t ctl_upgrade_version(const struct ctl_options *o) {
@@ -75,9 +73,9 @@ static void declare(const struct run *run, struct ctl_instance *node) {
     ctl_append(path, sizeof(path), "node-%s.unproven", id);
     node->traits |= is_listed(run->o->doctor.gone, id) ? IS_GONE : 0U;
     node->traits |= is_listed(run->o->doctor.give_up, id) ? IS_GIVEN_UP : 0U;
-    node->traits |= has_change(&run->leaving, stop) ? IS_LEAVING : 0U;
-    if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 &&
-        file.st_mtime >= run->started_unix_s - SAVED_AGE_S_MAX) {
+    node->traits |= run->is_shutdown && has_change(&run->shown, stop) ? IS_LEAVING : 0U;
+    if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 && file.st_mtime > 0 &&
+        ctl_save_is_recent(&run->survey, node, (uint64_t)file.st_mtime, run->started_unix_s)) {
         node->traits |= IS_SAVED;
     }
 }
@@ -97,6 +95,7 @@ static RC examine(struct run *run, struct status *why) {
     struct ctl_survey *s = &run->survey;
     memset(s, 0, sizeof(*s));
     s->is_code_pinned = ctl_trust_is_chosen(o->trust);
+    s->is_vulnerable = o->doctor.is_vulnerable;
     s->node_count = (unsigned)o->doctor.node_count;
     s->has_saved_files = has_saved_files();
     for (size_t i = 0; i < TOPIC_COUNT; i++) {
@@ -121,7 +120,7 @@ static RC examine(struct run *run, struct status *why) {
     } else if (o->command->id == CTL_RECOVER) {
         ctl_plan_recovery(s, &run->report);
     } else {
-        ctl_plan_upgrade(s, &run->report, ctl_upgrade_version(o), o->doctor.is_vulnerable);
+        ctl_plan_upgrade(s, &run->report, ctl_upgrade_version(o));
     }
     return OK;
 }
@@ -219,9 +218,8 @@ static enum ctl_exit follow(struct run *run) {
             return CTL_OTHER;
         }
         run->shown = *step;
-        if (step->topic == TOPIC_STOP && ctl_select(&run->survey, IS_GIVEN_UP, 0).count == 0) {
-            run->leaving = *step;
-        }
+        run->is_shutdown =
+            step->topic == TOPIC_STOP && ctl_select(&run->survey, IS_GIVEN_UP, 0).count == 0;
         printf("Waiting. Use another terminal, or interrupt this command and repeat it later.\n\n");
         code = ctl_finish(CTL_DONE); /* Flushes, and fails if nobody reads the output any more. */
         code = code == CTL_DONE ? await_change(run) : code;
@@ -250,7 +248,7 @@ enum ctl_exit ctl_doctor(const struct ctl_options *o, struct ctl_nodes *nodes) {
     }
     run->o = o;
     run->nodes = nodes;
-    run->started_unix_s = (time_t)(clock_unix_ms() / 1000);
+    run->started_unix_s = clock_unix_ms() / 1000;
     if (o->where.attestation_root != NULL) {
         ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
     }

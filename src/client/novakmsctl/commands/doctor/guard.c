@@ -25,23 +25,24 @@ static const char *copy_obstacle(const struct ctl_survey *s, size_t idx,
                                  const struct ctl_set *keepers) {
     const struct ctl_instance *node = &s->at[idx];
     const bool is_given_up = ctl_instance_is(node, IS_GIVEN_UP, 0);
-    bool has_secret = is_given_up && node->threshold > 0 && node->fetched_count >= node->threshold;
+    bool has_secret = is_given_up && !node->has_side_generation && node->threshold > 0 &&
+                      node->fetched_count >= node->threshold;
     bool has_data =
         ctl_instance_is(node, IS_GIVEN_UP | IS_SAVED, 0) ||
         (ctl_instance_is(node, IS_GIVEN_UP | IS_STRANDED, 0) && s->ignores[TOPIC_UNSAVED]);
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *keeper = &s->at[i];
         if (keepers->has[i] && strcmp(keeper->secret_hash, node->secret_hash) == 0 &&
-            keeper->generation >= node->generation) {
+            !node->lacking.has[i]) {
             has_secret = true;
             has_data = has_data || ctl_instance_is(node, AWAITS_RESTORE, 0) ||
-                       (keeper->reaches.has[idx] && keeper->verdicts[TOPIC_LAG] != CTL_FAILS &&
-                        keeper->verdicts[TOPIC_DATA_DIFFERS] != CTL_FAILS);
+                       (keeper->reaches.has[idx] && keeper->verdicts[TOPIC_LAG] == CTL_PASSES &&
+                        keeper->verdicts[TOPIC_DATA_DIFFERS] == CTL_PASSES);
         }
     }
     if (!has_secret) {
         return "that could cost the last copy of the master secret: no verified node that stays "
-               "has it";
+               "has all its generations";
     }
     return has_data
                ? NULL
@@ -72,7 +73,14 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
         if (unsettled.has[i]) {
             return "the nodes that stay do not all vote and reach each other yet";
         }
-        if (rest.count <= count / 2 || (!has_voters && set->count > 1)) {
+        /* Several disowned voters can only leave in turn, so those that stay count meanwhile. */
+        unsigned staying = rest.count;
+        for (size_t k = 0; ctl_instance_is_disowned(&s->at[idx]) && k < s->count; k++) {
+            staying +=
+                !set->has[k] && s->at[i].reaches.has[k] && ctl_instance_is_disowned(&s->at[k]) ? 1
+                                                                                               : 0;
+        }
+        if (staying <= count / 2 || (!has_voters && set->count > 1)) {
             return "that would cost the majority of the voters";
         }
     }
@@ -94,6 +102,13 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
     }
     if (ctl_instance_is(node, IS_HEARD, IS_RUNNING)) {
         return "another node has had contact with one of them recently, so it may still run";
+    }
+    if (ctl_instance_is(node, IS_GIVEN_UP, 0) && ctl_instance_is_disowned(node)) {
+        return majority_obstacle(s, idx, set, &keepers);
+    }
+    if (ctl_instance_is(node, IS_OPAQUE, IS_TRUSTED)) {
+        return "one of them runs code that you do not accept, and may hold the only copy of some "
+               "data (--give-up with --ignore attestation-failed,attestation-missing accepts that)";
     }
     if (!ctl_instance_is(node, IS_RUNNING, IS_OPAQUE)) {
         return "the state of one of them is unknown, so it may hold the only copy of some data";
@@ -143,8 +158,9 @@ static bool is_safe(const struct ctl_survey *s, struct ctl_change change) {
     }
     if (status == AUTH_VERSION_REVOKED) {
         /* This undoes the revocation. Beside members that may have recovered, that makes a second cluster. */
-        return ctl_select(s, IS_MEMBER, IS_GONE).count ==
-               ctl_select(s, IS_MEMBER | IS_RUNNING, IS_GONE | IS_OPAQUE | HAS_SECRET).count;
+        return !s->is_vulnerable &&
+               ctl_select(s, IS_MEMBER, IS_GONE).count ==
+                   ctl_select(s, IS_MEMBER | IS_RUNNING, IS_GONE | IS_OPAQUE | HAS_SECRET).count;
     }
     bool has_successor = false;
     for (size_t i = 0; i < s->count; i++) {

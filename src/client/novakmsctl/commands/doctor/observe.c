@@ -36,17 +36,17 @@ static RC open_chain(const struct ctl_options *o, struct wallet kms_registry, st
     return chain_init(out, &cfg, why);
 }
 
-static RC read_contract(const struct ctl_options *o, struct wallet address, struct ctl_survey *s) {
+static RC read_contract(const struct ctl_options *o, struct wallet address, struct ctl_survey *s,
+                        struct status *why) {
     static const uint8_t unset[CHAIN_HASH_BYTES] = { 0 };
     const struct ctl_cluster own = ctl_cluster_of_options(o);
     AUTO(chain_close) struct chain *chain = NULL;
     struct chain_cluster cluster;
     struct wallet owner;
-    struct status why;
     ENSURE(!wallet_is_zero(&address), NOT_FOUND);
-    TRY(open_chain(o, address, &chain, &why));
-    TRY(chain_read_cluster(chain, &cluster, &why));
-    TRY(chain_read_owner(chain, &owner, &why));
+    TRY(open_chain(o, address, &chain, why));
+    TRY(chain_read_cluster(chain, &cluster, why));
+    TRY(chain_read_owner(chain, &owner, why));
     s->is_owner_key = !chain_may_be_contract(chain, &owner);
     s->is_contract_foreign =
         !cluster.is_same_app || !wallet_equal(&cluster.app_registry, &own.app_registry);
@@ -122,6 +122,29 @@ static void note_node(const struct ctl_node *from, const struct wallet *kms_regi
         text_copy(status == NULL ? from->status.text : from->recovery.text, node->reason,
                   sizeof(node->reason));
     }
+}
+
+static void compare_file(const struct ctl_options *o, const struct ctl_nodes *nodes,
+                         const struct wallet *kms_registry, struct ctl_survey *s) {
+    s->wrong_entry =
+        ctl_cluster_file_mismatch(o->cluster.file, wallet_span(kms_registry), SPAN_EMPTY);
+    for (size_t i = 0; i < s->count && s->wrong_entry == NULL; i++) {
+        const Novakms__V1__GetStatusResponse *status = ctl_node_status(&nodes->at[i]);
+        if (status != NULL) {
+            const struct span address = { status->generations_contract.data,
+                                          status->generations_contract.len };
+            s->wrong_entry = ctl_cluster_file_mismatch(o->cluster.file, SPAN_EMPTY, address);
+        }
+    }
+}
+
+static void ask_generations(struct ctl_nodes *nodes, struct ctl_survey *s) {
+    const Novakms__V1__GetRotationResponse *views[CTL_INSTANCE_COUNT_MAX] = { 0 };
+    ctl_nodes_ask_rotation(nodes);
+    for (size_t i = 0; i < s->count; i++) {
+        views[i] = ctl_node_rotation(&nodes->at[i]);
+    }
+    ctl_note_generations(s, views);
 }
 
 /* ---- Pages. The calls do not report voters, backups and capacity. ---- */
@@ -204,7 +227,12 @@ RC ctl_observe(const struct ctl_options *o, struct ctl_nodes *nodes, struct ctl_
     TRY(chain_read_inventory(chain, inventory, why));
     note_inventory(inventory, s);
     s->is_app_owner_key = !chain_may_be_contract(chain, &s->app_owner);
-    s->has_contract = read_contract(o, inventory->app.dapp_contract, s).err == E_OK;
+    const struct rc rc = read_contract(o, inventory->app.dapp_contract, s, why);
+    s->has_contract = rc.err == E_OK;
+    if (!s->has_contract && rc.err != E_NOT_FOUND && rc.err != E_MALFORMED) {
+        return rc; /* Those two mean that the app names no KMSRegistry, which is a finding. */
+    }
+    *why = (struct status){ 0 };
 
     ctl_nodes_close(nodes);
     nodes->wants_evidence = true;
@@ -216,6 +244,8 @@ RC ctl_observe(const struct ctl_options *o, struct ctl_nodes *nodes, struct ctl_
             attest(o, &nodes->at[i], inventory, s, i);
         }
     }
+    compare_file(o, nodes, &inventory->app.dapp_contract, s);
+    ask_generations(nodes, s);
     s->now_unix_s = clock_unix_ms() / 1000;
     return read_pages(o, s);
 }

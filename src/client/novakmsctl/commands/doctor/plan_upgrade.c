@@ -11,7 +11,6 @@ struct plan {
     const struct ctl_survey *s;
     struct ctl_report *r;
     uint64_t version_id;
-    bool is_vulnerable;
     struct ctl_set old;
     struct ctl_set upgraded; /* The working nodes of the version. */
 };
@@ -66,7 +65,7 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
 }
 
 static bool deprecate(const struct plan *p) {
-    const bool is_due = p->is_vulnerable && p->upgraded.count > 0 &&
+    const bool is_due = p->s->is_vulnerable && p->upgraded.count > 0 &&
                         p->s->versions[p->version_id].status == AUTH_VERSION_ENROLLED;
     struct ctl_item *item = is_due ? withdraw(p, TOPIC_DEPRECATE, CTL_DEPRECATE_VERSION) : NULL;
     if (item != NULL) {
@@ -143,7 +142,8 @@ static void retire(const struct plan *p, unsigned spare_count) {
         ctl_item_advise(item,
                         "Leave them running. The nodes need a moment after each change. If this "
                         "stays, add a node, or remove the problem that `doctor` reports.");
-        if (ctl_set_without(set, ctl_select(p->s, IS_STRANDED, 0)).count == 0) {
+        if (ctl_set_without(set, ctl_select(p->s, IS_STRANDED, 0)).count == 0 ||
+            ctl_instance_is_disowned(&p->s->at[ctl_set_first(&set)])) {
             ctl_advise_give_up(item, p->s, &set);
         }
         return;
@@ -166,6 +166,12 @@ static bool check_new_nodes(const struct plan *p) {
         }
     }
     return false;
+}
+
+/* Without any report of the backup, only a release that has none may go on. */
+static bool check_metrics(const struct plan *p) {
+    return ctl_select(p->s, IS_WORKING | REPORTS_BACKUPS, 0).count == 0 &&
+           ctl_check_verdicts(p->s, p->r, TOPIC_NO_PAGES);
 }
 
 /* Returns how many more nodes must serve before an old one goes. With --nodes, one spare node is enough. Without
@@ -196,7 +202,8 @@ static bool revoke_others(const struct plan *p) {
     ctl_item_advise(item,
                     "Revoke these versions now. Leave no revocation queued: after a rollback, "
                     "it would strand every node. Each custodian fetches their share again, "
-                    "and removes the other code from their anchor when it is revoked.");
+                    "and removes the other code from their anchor when it is revoked, if they had "
+                    "accepted it.");
     ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
     /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
     const struct ctl_line first = item->lines[0];
@@ -213,9 +220,11 @@ static void advise_revocation(const struct plan *p, struct ctl_item *item) {
         newer_id = id > p->version_id && is_kept(p, id) ? id : newer_id;
     }
     if (has_old) {
-        ctl_item_advise(item, "Revoke the old versions once this one has proved itself: it has run "
-                              "under load, `backup --check` passes, and a node has joined since "
-                              "the last old one stopped.");
+        ctl_item_advise(item,
+                        "Revoke the old versions once this one has proved itself: it has run "
+                        "under load, `backup --check` passes, and a node has joined since "
+                        "the last old one stopped. Each custodian fetches their share again now.");
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
         ctl_item_command(item, CTL_BY_OPERATOR, "--revoke");
         ctl_item_mark_decision(item)->kind = CTL_LINE_AGAIN;
     }
@@ -234,14 +243,14 @@ static void advise_revocation(const struct plan *p, struct ctl_item *item) {
 
 /* The last step has no transaction, because nothing would watch whether it stays safe. */
 static void finish(const struct plan *p) {
-    if ((p->is_vulnerable || p->s->wants_revocation) && revoke_others(p)) {
+    if ((p->s->is_vulnerable || p->s->wants_revocation) && revoke_others(p)) {
         return;
     }
     struct ctl_item *item = ctl_report_add(p->r, TOPIC_DONE, NULL,
                                            "Every node runs version %" PRIu64 ".", p->version_id);
     item->is_last = true;
     ctl_item_advise(item, "Give Prometheus the URLs of the new nodes.");
-    if (p->is_vulnerable) {
+    if (p->s->is_vulnerable) {
         ctl_item_advise(item, "The vulnerable nodes knew the master secret: rotate it, pin the new "
                               "generation, and have the applications move.");
         ctl_item_command(item, CTL_BY_OWNER, "rotate");
@@ -254,12 +263,11 @@ static void finish(const struct plan *p) {
     advise_revocation(p, item);
 }
 
-void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
-                      bool is_vulnerable) {
+void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
     const struct plan p = { .s = s,
                             .r = r,
                             .version_id = version_id,
-                            .is_vulnerable = is_vulnerable,
+
                             .old = ctl_set_without(ctl_select(s, 0, 0),
                                                    ctl_of_version(s, version_id, 0)),
                             .upgraded = ctl_of_version(s, version_id, IS_WORKING) };
@@ -278,12 +286,12 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         refuse_version(&p, "REVOKED");
         return;
     }
-    if (ctl_check_unreachable(s, r) || check_new_nodes(&p)) {
+    if (ctl_check_unreachable(s, r) || ctl_check_secret(s, r) || check_new_nodes(&p)) {
         return;
     }
     if (p.old.count > 0 && (ctl_check_verdicts(s, r, TOPIC_ROTATION) ||
                             ctl_check_verdicts(s, r, TOPIC_FORMER_SECRET) || deprecate(&p) ||
-                            ctl_check_backup(s, r))) {
+                            ctl_check_backup(s, r) || check_metrics(&p))) {
         return;
     }
     const unsigned missing = ctl_select(s, IS_LEAVING, 0).count > 0 ? 0 : missing_count(&p);

@@ -106,6 +106,55 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
     }
 }
 
+/* ---- Generations. A higher number does not imply a lower one, which may have been skipped. ---- */
+
+typedef Novakms__V1__GetRotationResponse rotation_view;
+
+static bool is_needed(const Novakms__V1__HeldGeneration *held) {
+    return held->is_used || held->is_on_chain;
+}
+
+static bool holds_all(const rotation_view *keeper, const rotation_view *view) {
+    bool is_held = true;
+    for (size_t i = 0; is_held && i < view->n_held; i++) {
+        is_held = !is_needed(view->held[i]);
+        for (size_t k = 0; !is_held && keeper != NULL && k < keeper->n_held; k++) {
+            is_held =
+                is_needed(keeper->held[k]) && span_equal(span_of(keeper->held[k]->entry->hash),
+                                                         span_of(view->held[i]->entry->hash));
+        }
+    }
+    return is_held;
+}
+
+/* Follows the parents of the newest generation in use. The list is in ascending order. */
+static bool has_side_generation(const rotation_view *view) {
+    struct span parent = SPAN_EMPTY;
+    for (size_t i = view->n_held; i > 0; i--) {
+        const Novakms__V1__HeldGeneration *held = view->held[i - 1];
+        if (parent.len == 0 ? held->is_used != 0 : span_equal(parent, span_of(held->entry->hash))) {
+            parent = span_of(held->entry->parent_hash);
+        } else if (is_needed(held)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void ctl_note_generations(struct ctl_survey *s,
+                          const Novakms__V1__GetRotationResponse *const views[]) {
+    for (size_t i = 0; i < s->count; i++) {
+        struct ctl_instance *node = &s->at[i];
+        node->has_side_generation =
+            views[i] == NULL ? node->generation > 1 : has_side_generation(views[i]);
+        for (size_t k = 0; k < s->count; k++) {
+            if (views[i] == NULL ? node->generation > 0 : !holds_all(views[k], views[i])) {
+                ctl_set_add(&node->lacking, k);
+            }
+        }
+    }
+}
+
 /* ---- /metrics ---- */
 
 /* Reads the integer part of the metric nova_kms_NAME, which has no labels. */
@@ -163,6 +212,13 @@ static void note_metrics(struct ctl_instance *node, struct span metrics) {
          read_metric(metrics, "backup_timestamp_seconds", &node->backup_unix_s) &&
              read_metric(metrics, "backup_permission_expiry_timestamp_seconds",
                          &node->permission_unix_s));
+    /* Every release reports replication, and all but 0.1 report backups. The release comes over the node's own
+     * TLS connection, so whoever removes a metric cannot pass the node off as older. */
+    judge(node, TOPIC_NO_PAGES,
+          node->verdicts[TOPIC_LAG] == CTL_NOT_REPORTED ||
+              node->verdicts[TOPIC_DATA_DIFFERS] == CTL_NOT_REPORTED ||
+              (!ctl_instance_is(node, REPORTS_BACKUPS, 0) &&
+               !span_has_prefix(span_str(node->release), SPAN_LIT("0.1."))));
 }
 
 /* ---- /status ---- */

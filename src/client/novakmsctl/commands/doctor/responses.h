@@ -4,6 +4,7 @@
 
 #include "novakms/v1/node.pb-c.h"
 #include "novakms/v1/recovery.pb-c.h"
+#include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/commands/doctor/survey.h"
 
 #define CTL_PAGE_BYTES_MAX ((size_t)1024 * 1024)
@@ -14,3 +15,7 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
                     const struct wallet *kms_registry);
 /* Takes the bodies of /status and /metrics, which are empty if they could not be read. Call it second. */
 void ctl_note_pages(struct ctl_survey *s, size_t idx, struct span status, struct span metrics);
+/* Compares the instances' generations, after ctl_note_calls. `views` has one result of ctl_node_rotation for each
+ * instance. */
+void ctl_note_generations(struct ctl_survey *s,
+                          const Novakms__V1__GetRotationResponse *const views[]);

@@ -75,8 +75,9 @@ static void print_trust(FILE *out, const struct ctl_options *o, const struct ctl
 
 static void print_procedure(FILE *out, const struct ctl_options *o) {
     if (o->command->id == CTL_UPGRADE) {
-        (void)fprintf(out, " upgrade %" PRIu64 "%s", ctl_upgrade_version(o),
-                      o->doctor.is_vulnerable ? " --vulnerable" : "");
+        (void)fprintf(out, " upgrade %" PRIu64 "%s%s", ctl_upgrade_version(o),
+                      o->doctor.is_vulnerable ? " --vulnerable" : "",
+                      o->doctor.revoke ? " --revoke" : "");
     } else {
         (void)fputs(" recover", out);
     }
@@ -85,6 +86,7 @@ static void print_procedure(FILE *out, const struct ctl_options *o) {
     for (size_t i = 0; i < CTL_DOCTOR_LIST_COUNT_MAX; i++) {
         /* What doctor's user does not want to hear is no permission to lose it. */
         print_option(out, "ignore", o->command->id == CTL_DOCTOR ? NULL : o->doctor.ignore[i]);
+        print_option(out, "revoke-newer", o->doctor.revoke_newer[i]);
         print_option(out, "gone", o->doctor.gone[i]);
     }
 }

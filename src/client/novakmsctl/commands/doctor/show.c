@@ -58,8 +58,9 @@ static struct ctl_transaction transaction_of(const struct ctl_options *o,
                                   .function = kinds[change.kind].function };
     tx.args[0] = abi_word_of_number(is_stop ? change.id : cluster.kms_app_id);
     tx.args[1] = abi_word_of_number(is_stop ? AUTH_INSTANCE_STOPPED : change.id);
-    ctl_append(tx.purpose, sizeof(tx.purpose), "%s %" PRIu64 ".", kinds[change.kind].purpose,
-               change.id);
+    const bool is_undo = !is_stop && s->versions[change.id].status == AUTH_VERSION_REVOKED;
+    ctl_append(tx.purpose, sizeof(tx.purpose), "%s %" PRIu64 ".",
+               is_undo ? "Undo the revocation of version" : kinds[change.kind].purpose, change.id);
     return tx;
 }
 
@@ -157,7 +158,7 @@ static json_t *line_json(const struct ctl_options *o, const struct ctl_line *lin
     json_t *command = fclose(out) == 0 ? ctl_json_text(text) : NULL;
     free(text);
     return json_pack("{s:s,s:o,s:b}", "who", actor_names[line->actor], "command", command,
-                     "needs_decision", line->kind == CTL_LINE_AGAIN);
+                     "needs_decision", line->needs_decision);
 }
 
 static json_t *item_json(const struct ctl_options *o, const struct ctl_survey *s,

@@ -2,6 +2,9 @@
 /* Queries over a survey (survey.h). */
 #include "novakmsctl/commands/doctor/survey.h"
 
+/* An older node-ID.unproven may be from an earlier incident. */
+#define SAVED_AGE_S_MAX 3600u
+
 void ctl_set_add(struct ctl_set *set, size_t idx) {
     set->count += set->has[idx] ? 0 : 1;
     set->has[idx] = true;
@@ -28,6 +31,18 @@ size_t ctl_set_first(const struct ctl_set *set) {
 
 bool ctl_instance_is(const struct ctl_instance *instance, unsigned all, unsigned none) {
     return (instance->traits & (all | none)) == all;
+}
+
+bool ctl_instance_is_disowned(const struct ctl_instance *instance) {
+    return ctl_instance_is(instance, IS_OPAQUE | IS_TRUSTED, 0) &&
+           instance->verdicts[TOPIC_ATTESTATION_FAILED] != CTL_PASSES;
+}
+
+bool ctl_save_is_recent(const struct ctl_survey *s, const struct ctl_instance *instance,
+                        uint64_t saved_unix_s, uint64_t started_unix_s) {
+    /* Only a working node accepts writes while the run waits. */
+    return saved_unix_s + SAVED_AGE_S_MAX >=
+           (ctl_instance_is(instance, IS_WORKING, 0) ? s->now_unix_s : started_unix_s);
 }
 
 struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none) {

@@ -37,7 +37,7 @@ enum {
     IS_GONE = 1 << 16,         /* --gone */
     IS_GIVEN_UP = 1 << 17,     /* --give-up */
     IS_SAVED = 1 << 18,        /* A recent file node-ID.unproven exists. */
-    IS_LEAVING = 1 << 19,      /* This run has told the operator to shut it down. */
+    IS_LEAVING = 1 << 19,      /* The current step tells the operator to shut it down. */
 };
 
 /* Some of a survey's instances, by index. */
@@ -65,6 +65,8 @@ struct ctl_instance {
 
     char secret_hash[CTL_HASH_TEXT_BYTES];
     uint32_t generation;
+    struct ctl_set lacking; /* The instances that are not known to hold each of its generations. */
+    bool has_side_generation;    /* It holds one that the shares of `generation` do not yield. */
     uint32_t missing_generation; /* 0: none. */
     uint32_t threshold;          /* 0: no custodians. */
     uint32_t custodian_count;
@@ -107,14 +109,21 @@ struct ctl_survey {
 
     /* From the operator. */
     bool is_code_pinned;
-    bool wants_revocation; /* --revoke or --revoke-newer */
-    bool has_saved_files;  /* Some file node-*.unproven exists. */
+    bool is_vulnerable;      /* --vulnerable */
+    const char *wrong_entry; /* Of the cluster file: the chain or a node contradicts it. Or NULL. */
+    bool wants_revocation;   /* --revoke or --revoke-newer */
+    bool has_saved_files;    /* Some file node-*.unproven exists. */
     bool ignores[TOPIC_COUNT];
     unsigned node_count; /* --nodes; 0 if it is not given. */
 };
 
 /* Returns true if the instance has all traits of `all`, and none of `none`. */
 bool ctl_instance_is(const struct ctl_instance *instance, unsigned all, unsigned none);
+/* Returns true if the instance runs code that the operator rejects, and they go on without it (--ignore). */
+bool ctl_instance_is_disowned(const struct ctl_instance *instance);
+/* Returns true if a file of this date counts as the instance's data, in a run that started at started_unix_s. */
+bool ctl_save_is_recent(const struct ctl_survey *s, const struct ctl_instance *instance,
+                        uint64_t saved_unix_s, uint64_t started_unix_s);
 /* Returns the instances for which ctl_instance_is holds. */
 struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none);
 /* Returns the instances that have failed a check. */

@@ -9,41 +9,6 @@ typedef Novakms__V1__HeldGeneration held_generation;
 
 /* ---- One node ---- */
 
-static bool is_valid_entry(const Novakms__V1__GenerationEntry *entry) {
-    return entry != NULL && entry->generation >= 1 && entry->generation <= GENERATION_MAX &&
-           entry->hash.len == GENERATION_HASH_BYTES &&
-           entry->parent_hash.len == GENERATION_HASH_BYTES &&
-           entry->encrypted_parent.len == GENERATION_SECRET_BYTES;
-}
-
-static bool is_valid_pending(const Novakms__V1__PendingRotation *pending) {
-    bool is_valid = pending->generation != NULL && is_valid_entry(pending->generation->entry);
-    for (size_t i = 0; is_valid && i < pending->n_voters; i++) {
-        is_valid = pending->voters[i]->wallet.len == WALLET_BYTES;
-    }
-    return is_valid;
-}
-
-const Novakms__V1__GetRotationResponse *ctl_node_rotation(const struct ctl_node *node) {
-    const rotation_view *view = (const rotation_view *)node->rotation.message;
-    if (view == NULL) {
-        return NULL;
-    }
-    const size_t contract_len = view->generations_contract.len;
-    bool is_valid = view->newest_generation <= GENERATION_MAX &&
-                    view->entry_count <= GENERATION_MAX &&
-                    (view->kms_registry.len == WALLET_BYTES || view->is_development) &&
-                    (contract_len == 0 || contract_len == WALLET_BYTES) &&
-                    (view->pending == NULL || is_valid_pending(view->pending));
-    for (size_t i = 0; is_valid && i < view->n_held; i++) {
-        is_valid = is_valid_entry(view->held[i]->entry);
-    }
-    for (size_t i = 0; is_valid && i < view->n_missing; i++) {
-        is_valid = is_valid_entry(view->missing[i]);
-    }
-    return is_valid ? view : NULL;
-}
-
 struct generation_entry ctl_entry_of(const Novakms__V1__GenerationEntry *entry) {
     struct generation_entry out = { .number = entry->generation };
     memcpy(out.hash, entry->hash.data, sizeof(out.hash));

@@ -34,9 +34,7 @@ struct ctl_rotation {
     const char *obstacle;                        /* NULL unless BLOCKED. */
 };
 
-/* Returns the node's response; NULL if the call failed or the response is malformed. */
-const Novakms__V1__GetRotationResponse *ctl_node_rotation(const struct ctl_node *node);
-/* Copies an entry from such a response. */
+/* Copies an entry from a result of ctl_node_rotation. */
 struct generation_entry ctl_entry_of(const Novakms__V1__GenerationEntry *entry);
 /* Returns a node that holds the secret of exactly this entry and has not abandoned it, or NULL. */
 struct ctl_node *ctl_rotation_holder(const struct ctl_nodes *nodes,
