@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls the agent's AWS KMS port with plain HTTP."""
+"""Calls the agent's AWS KMS port with plain HTTP, and isolates the AWS clients that tests run."""
 import base64
 import contextlib
+import ctypes
 import http.client
 import json
+import os
+import subprocess
+import sys
 from typing import Any
 
 from agent_process import Agent
@@ -13,6 +17,17 @@ CONTENT_TYPE = "application/x-amz-json-1.1"
 BINARY = "CiphertextBlob", "Plaintext", "Signature", "PublicKey"
 KEYS = {"cards": "xaes-256-gcm", "wallet": "secp256k1", "tokens": "p256", "solana": "ed25519"}
 OPTIONS = ["--aws-kms-port=0", *(f"--key={name}={kind}" for name, kind in KEYS.items())]
+CLONE_NEWNET = 0x40000000
+CLIENT_SETTINGS = {"AWS_ACCESS_KEY_ID": "dummy", "AWS_SECRET_ACCESS_KEY": "dummy",
+                   "AWS_REGION": "us-east-1", "AWS_DEFAULT_REGION": "us-east-1",
+                   "AWS_EC2_METADATA_DISABLED": "true"}
+
+
+def isolate() -> None:
+    """Afterwards, a client that ignores the endpoint can reach nothing else."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        sys.exit("cannot create a network namespace: " + os.strerror(ctypes.get_errno()))
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
 class Port:

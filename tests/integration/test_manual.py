@@ -69,6 +69,11 @@ def test_the_recipes_start_before_registration(reader: manual.Reader,
     assert {"cards", "wallet"} < set(manual.run_before_registration(entrypoint, make_node()).split())
 
 
+def test_the_rust_page_shows_the_tested_program() -> None:
+    source = (ROOT / "tools/stress/rust-example/src/main.rs").read_text()
+    assert blocks("docs/developers/rust.md", "rust") == [source.split("\n", 1)[1]]
+
+
 def test_the_cookbook(reader: manual.Reader) -> None:
     check = """if True:
         assert private_key is None

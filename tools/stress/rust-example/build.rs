@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+fn main() -> std::io::Result<()> {
+    let proto = "../../../proto";
+    println!("cargo::rerun-if-changed={proto}");
+    tonic_prost_build::configure()
+        .build_server(false)
+        .compile_protos(&["novakms/v1/keys.proto"], &[proto])
+}
