@@ -451,7 +451,7 @@ def test_a_node_that_awaits_shares_and_then_a_restore(world: World) -> None:
     with world.node.connect_known(world.application) as conn:
         world.expect([(OK, "")], "KmsService/Derive", {"path": b"p"}, conn)
         for name in "Get", "Put", "Delete", "GetLatest":
-            world.expect([(UNAVAILABLE, "")], "KmsService/" + name, {"key": b"k"}, conn)
+            world.expect([(UNAVAILABLE, "AWAITING_RESTORE")], "KmsService/" + name, {"key": b"k"}, conn)
     try_signers(world, "RecoveryService/Resume")
     world.check()
 

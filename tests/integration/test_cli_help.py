@@ -98,6 +98,7 @@ def test_help_groups_commands_by_role() -> None:
 
 
 def test_help_is_about_its_own_command() -> None:
+    assert run("help", "sign").stdout.decode() == help_of("sign")
     assert not re.search("audit|share|custodian|certificates|derive", help_of("sign"))
     assert "NOVAKMS_IDENTITY" in help_of("sign") and "NOVAKMS_IDENTITY" not in help_of("recovery fetch")
 

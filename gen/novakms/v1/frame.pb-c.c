@@ -1027,7 +1027,7 @@ const ProtobufCMessageDescriptor novakms__v1__tls_binding__descriptor =
   (ProtobufCMessageInit) novakms__v1__tls_binding__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue novakms__v1__error_reason__enum_values_by_number[18] =
+static const ProtobufCEnumValue novakms__v1__error_reason__enum_values_by_number[19] =
 {
   { "ERROR_REASON_UNSPECIFIED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_UNSPECIFIED", 0 },
   { "ERROR_REASON_NOT_READY", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NOT_READY", 1 },
@@ -1047,13 +1047,15 @@ static const ProtobufCEnumValue novakms__v1__error_reason__enum_values_by_number
   { "ERROR_REASON_FRAME_TOO_LARGE", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_FRAME_TOO_LARGE", 15 },
   { "ERROR_REASON_BACKUP_DAMAGED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_BACKUP_DAMAGED", 16 },
   { "ERROR_REASON_CONNECTION_REFUSED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CONNECTION_REFUSED", 17 },
+  { "ERROR_REASON_AWAITING_RESTORE", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_AWAITING_RESTORE", 18 },
 };
 static const ProtobufCIntRange novakms__v1__error_reason__value_ranges[] = {
-{0, 0},{0, 18}
+{0, 0},{0, 19}
 };
-static const ProtobufCEnumValueIndex novakms__v1__error_reason__enum_values_by_name[18] =
+static const ProtobufCEnumValueIndex novakms__v1__error_reason__enum_values_by_name[19] =
 {
   { "ERROR_REASON_APPROVAL_REQUIRED", 10 },
+  { "ERROR_REASON_AWAITING_RESTORE", 18 },
   { "ERROR_REASON_BACKLOG", 14 },
   { "ERROR_REASON_BACKUP_DAMAGED", 16 },
   { "ERROR_REASON_CERTIFICATE_REQUIRED", 2 },
@@ -1079,9 +1081,9 @@ const ProtobufCEnumDescriptor novakms__v1__error_reason__descriptor =
   "ErrorReason",
   "Novakms__V1__ErrorReason",
   "novakms.v1",
-  18,
+  19,
   novakms__v1__error_reason__enum_values_by_number,
-  18,
+  19,
   novakms__v1__error_reason__enum_values_by_name,
   1,
   novakms__v1__error_reason__value_ranges,

@@ -104,7 +104,11 @@ typedef enum _Novakms__V1__ErrorReason {
   /*
    * UNAVAILABLE, from libnovakms or the agent: nothing listens at the node's address.
    */
-  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CONNECTION_REFUSED = 17
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CONNECTION_REFUSED = 17,
+  /*
+   * UNAVAILABLE: the cluster's data was lost. Its owner must restore a backup, or resume.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_AWAITING_RESTORE = 18
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__ERROR_REASON)
 } Novakms__V1__ErrorReason;
 

@@ -48,7 +48,9 @@ typedef enum _novakms_v1_ErrorReason {
     /* INVALID_ARGUMENT: a part of the backup is missing or does not decrypt. */
     novakms_v1_ErrorReason_ERROR_REASON_BACKUP_DAMAGED = 16,
     /* UNAVAILABLE, from libnovakms or the agent: nothing listens at the node's address. */
-    novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED = 17
+    novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED = 17,
+    /* UNAVAILABLE: the cluster's data was lost. Its owner must restore a backup, or resume. */
+    novakms_v1_ErrorReason_ERROR_REASON_AWAITING_RESTORE = 18
 } novakms_v1_ErrorReason;
 
 /* Struct definitions */
@@ -164,8 +166,8 @@ extern "C" {
 
 /* Helper constants for enums */
 #define _novakms_v1_ErrorReason_MIN novakms_v1_ErrorReason_ERROR_REASON_UNSPECIFIED
-#define _novakms_v1_ErrorReason_MAX novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED
-#define _novakms_v1_ErrorReason_ARRAYSIZE ((novakms_v1_ErrorReason)(novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED+1))
+#define _novakms_v1_ErrorReason_MAX novakms_v1_ErrorReason_ERROR_REASON_AWAITING_RESTORE
+#define _novakms_v1_ErrorReason_ARRAYSIZE ((novakms_v1_ErrorReason)(novakms_v1_ErrorReason_ERROR_REASON_AWAITING_RESTORE+1))
 
 
 

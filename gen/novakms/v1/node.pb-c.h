@@ -62,7 +62,7 @@ struct  Novakms__V1__GetStatusResponse
   uint64_t chain_id;
   uint64_t kms_app_id;
   /*
-   * keccak256 of the master secret, 32 bytes; empty when the node holds none.
+   * keccak256 of the master secret, 32 bytes; all zero when the node holds none.
    */
   ProtobufCBinaryData master_secret_hash;
   /*

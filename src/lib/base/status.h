@@ -52,7 +52,8 @@ enum status_code { STATUS_MAP(STATUS_ENUM) };
     X(BACKLOG)               \
     X(FRAME_TOO_LARGE)       \
     X(BACKUP_DAMAGED)        \
-    X(CONNECTION_REFUSED)
+    X(CONNECTION_REFUSED)    \
+    X(AWAITING_RESTORE)
 
 #define REASON_ENUM(name) REASON_##name,
 enum status_reason { REASON_MAP(REASON_ENUM) };

@@ -215,6 +215,9 @@ bool service_explain_hold(const struct service_shared *shared, struct status *wh
             "a backup if none has the data";
     }
     status_set(why, STATUS_UNAVAILABLE, "%s", reason);
+    if (!is_takeover && !replica_hold_is_snapshot(hold)) {
+        why->reason = REASON_AWAITING_RESTORE;
+    }
     return is_takeover;
 }
 

@@ -57,6 +57,10 @@ static bool read_option(struct walk *w, const struct ctl_options *out) {
 static bool read_command(struct walk *w, struct ctl_options *out) {
     const char *text = w->line.argv[w->line.at];
     char name[SHOWN_MAX];
+    if (strcmp(text, "help") == 0) {
+        w->help = true;
+        return true;
+    }
     (void)snprintf(name, sizeof(name), "%s%s", w->group == NULL ? "" : w->group->start, text);
     for (size_t i = 0; i < ctl_command_count(); i++) {
         if (strcmp(name, ctl_command_at(i)->name) == 0) {

@@ -75,7 +75,7 @@ type GetStatusResponse struct {
 	Wallet   []byte `protobuf:"bytes,5,opt,name=wallet,proto3" json:"wallet,omitempty"`
 	ChainId  uint64 `protobuf:"varint,6,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
 	KmsAppId uint64 `protobuf:"varint,7,opt,name=kms_app_id,json=kmsAppId,proto3" json:"kms_app_id,omitempty"`
-	// keccak256 of the master secret, 32 bytes; empty when the node holds none.
+	// keccak256 of the master secret, 32 bytes; all zero when the node holds none.
 	MasterSecretHash []byte `protobuf:"bytes,8,opt,name=master_secret_hash,json=masterSecretHash,proto3" json:"master_secret_hash,omitempty"`
 	// The writer ids of this incarnation, 16 bytes each (see Stamp).
 	Writers        [][]byte         `protobuf:"bytes,9,rep,name=writers,proto3" json:"writers,omitempty"`

@@ -5,6 +5,7 @@ from typing import ClassVar as _ClassVar, Mapping as _Mapping, Optional as _Opti
 
 DESCRIPTOR: _descriptor.FileDescriptor
 ERROR_REASON_APPROVAL_REQUIRED: ErrorReason
+ERROR_REASON_AWAITING_RESTORE: ErrorReason
 ERROR_REASON_BACKLOG: ErrorReason
 ERROR_REASON_BACKUP_DAMAGED: ErrorReason
 ERROR_REASON_CERTIFICATE_REQUIRED: ErrorReason

@@ -73,7 +73,7 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
   kmsAppId: bigint;
 
   /**
-   * keccak256 of the master secret, 32 bytes; empty when the node holds none.
+   * keccak256 of the master secret, 32 bytes; all zero when the node holds none.
    *
    * @generated from field: bytes master_secret_hash = 8;
    */
