@@ -5,9 +5,14 @@
 // A name is 1 to 128 characters from A-Z a-z 0-9 . _ - / and starts with a letter, a digit or _.
 // A key has versions 1, 2, ... In requests, version 0 means the newest.
 //
+// NAME#CONTEXT names a child key, which shares the record of NAME. The context is printable ASCII without
+// space, # and :, and the whole name has at most 255 bytes. Signing and public keys of a child require a
+// version. CreateKey, RotateKey and DisableKey refuse a child, as do nodes of 0.2.0 in every call.
+//
 // Sign, GetPublicKey, Decrypt, Rewrap and their batches also accept NAME@GENERATION, and for a key
 // pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request or
 // the ciphertext must name the version. Never take the generation from a ciphertext.
+// For a child, write NAME@GENERATION#CONTEXT.
 //
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
