@@ -20,15 +20,17 @@ static void try_blob(struct span input, struct arena *arena) {
     }
 }
 
-/* A returned ARN names the same key. */
+/* A returned ARN names the same key, and all that follows # is the context. */
 static void try_key_id(struct span input) {
     struct aws_key_id id = { .account = APP_ID, .region = aws_region_of(input) };
     struct aws_key_id again = { .account = APP_ID };
-    if (aws_key_id_read(input, &id).err == E_OK) {
+    uint8_t names[2][CHILD_NAME_BYTES_MAX];
+    if (aws_key_id_read(input, names[0], &id).err == E_OK) {
         char arn[AWS_ARN_TEXT_BYTES];
         (void)aws_key_id_format(&id, arn);
-        ASSERT(aws_key_id_read(span_str(arn), &again).err == E_OK);
+        ASSERT(aws_key_id_read(span_str(arn), names[1], &again).err == E_OK);
         ASSERT(span_equal(again.name, id.name) && again.version == id.version);
+        ASSERT(span_equal(text_find(input, "#"), text_find(id.name, "#")));
     }
 }
 

@@ -65,7 +65,7 @@ def test_the_vectors(make_node: Any) -> None:
 
 
 def test_key_ids(port: Port) -> None:
-    for name in "wallet", "wallet:1", "wallet#a@b.test", "wallet#" + '"' * 248 + ":1":
+    for name in "wallet", "wallet:1", "wallet#a@b.test", "wallet:1#" + '"' * 248:
         for prefix in "", "alias/", ARN + "alias/", ARN + "key/":
             assert port.call("GetPublicKey", KeyId=prefix + name)["KeyId"] == ARN + "key/" + name
         metadata = port.call("DescribeKey", KeyId=name)["KeyMetadata"]
@@ -80,6 +80,14 @@ def test_key_ids(port: Port) -> None:
                   ARN.replace("1001", "1002") + "key/wallet"):
         for operation in "GetPublicKey", "DescribeKey":
             assert port.error(operation, {"KeyId": wrong}) == "NotFound", wrong
+
+
+def test_a_user_id_cannot_name_another_users_key(port: Port) -> None:
+    assert len({port.call("Sign", **{**SIGN, "KeyId": name})["Signature"]
+                for name in ("wallet#alice", "wallet:1#alice")}) == 1
+    for prefix in "", "alias/", ARN + "alias/", ARN + "key/":
+        for name in "wallet#alice:1", "wallet:1#alice:1", "wallet#:1", "wallet:1#", "wallet:#alice":
+            assert port.error("Sign", {**SIGN, "KeyId": prefix + name}) == "NotFound", name
 
 
 def test_only_listed_keys_are_served(agent: Agent, port: Port) -> None:
@@ -218,7 +226,7 @@ def test_rotations_change_nothing_until_a_version_is_disabled(make_node: Any) ->
             assert port.error("Sign", {**SIGN, "KeyId": name}) == "Disabled"
             assert port.error("GetPublicKey", {"KeyId": name}) == "Disabled"
             assert port.call("DescribeKey", KeyId=name)["KeyMetadata"]["KeyState"] == "Disabled"
-            port.call("Sign", **{**SIGN, "KeyId": name + ":2"})
+            port.call("Sign", **{**SIGN, "KeyId": name.replace("wallet", "wallet:2")})
         assert port.error("Decrypt", {"CiphertextBlob": belongings.blobs[0]}) == "Disabled"
         port.call("Decrypt", CiphertextBlob=belongings.blobs[-1])
         assert port.call("DescribeKey", KeyId="cards")["KeyMetadata"]["Enabled"]

@@ -50,17 +50,23 @@ static RC read_arn(struct span *text, struct aws_key_id *id) {
     return OK;
 }
 
-RC aws_key_id_read(struct span text, struct aws_key_id *id) {
+RC aws_key_id_read(struct span text, uint8_t buffer[static CHILD_NAME_BYTES_MAX],
+                   struct aws_key_id *id) {
     if (take_prefix(&text, ARN_PREFIX)) {
         TRY(read_arn(&text, id));
     } else {
         (void)take_prefix(&text, AWS_ALIAS_PREFIX);
     }
-    id->name = take_until(&text, ':');
+    /* The version precedes the context, which often comes from an end user and must select nothing. */
+    struct span key = take_until(&text, '#');
+    struct writer name = { buffer, 0, CHILD_NAME_BYTES_MAX };
+    ENSURE(write_span(&name, take_until(&key, ':')).err == E_OK, MALFORMED);
+    ENSURE(write_span(&name, text).err == E_OK, MALFORMED);
+    id->name = (struct span){ buffer, name.len };
     ENSURE(child_name_is_key(id->name), MALFORMED);
     uint64_t version = 0;
-    if (take_prefix(&text, ":")) {
-        ENSURE(bytes_parse_decimal(text, UINT32_MAX, &version).err == E_OK && text.ptr[0] != '0',
+    if (take_prefix(&key, ":")) {
+        ENSURE(bytes_parse_decimal(key, UINT32_MAX, &version).err == E_OK && key.ptr[0] != '0',
                MALFORMED);
     }
     id->version = (uint32_t)version;
@@ -78,11 +84,13 @@ const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_A
     if (id->version != 0) {
         (void)snprintf(version, sizeof(version), ":%" PRIu32, id->version);
     }
+    struct span context = id->name;
+    const struct span parent = take_until(&context, '#');
     const struct span parts[] = {
         span_str(ARN_PREFIX), id->region,
         span_str(":"),        span_str(aws_account_format(id->account, account)),
-        span_str(":key/"),    id->name,
-        span_str(version)
+        span_str(":key/"),    parent,
+        span_str(version),    context
     };
     struct writer w = { (uint8_t *)arn, 0, AWS_ARN_TEXT_BYTES - 1 };
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {

@@ -18,9 +18,11 @@ struct aws_key_id {
     uint32_t version; /* 0: the id names none. */
 };
 
-/* Parses NAME, alias/NAME or the ARN of a key or alias, each with an optional :VERSION. The caller sets
- * id->account, and id->region as a default. MALFORMED; DENIED for an ARN of another account. */
-RC aws_key_id_read(struct span text, struct aws_key_id *id);
+/* Parses NAME, alias/NAME or the ARN of a key or alias, each followed by [:VERSION][#CONTEXT]. The caller
+ * sets id->account, and id->region as a default. id->name points into buffer.
+ * MALFORMED; DENIED for an ARN of another account. */
+RC aws_key_id_read(struct span text, uint8_t buffer[static CHILD_NAME_BYTES_MAX],
+                   struct aws_key_id *id);
 /* Writes the key's ARN. Returns its last part, which is the key id. */
 const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_ARN_TEXT_BYTES]);
 /* Writes an app id with at least 12 digits, and returns text. */

@@ -127,16 +127,18 @@ static RC read_choice(const struct parser *p, enum field field, const char *firs
 static RC read_key_id(const struct parser *p) {
     struct span text = SPAN_EMPTY;
     TRY(read_text(p, KEY_ID, &text));
-    const struct rc rc = aws_key_id_read(text, &p->out->id);
+    uint8_t *name = arena_take(p->out->arena, CHILD_NAME_BYTES_MAX);
+    ENSURE(name != NULL, NOMEM);
+    const struct rc rc = aws_key_id_read(text, name, &p->out->id);
     if (rc.err == E_DENIED) {
         char account[AWS_ACCOUNT_TEXT_BYTES];
         return AWS_FAIL(p->error, "NotFound", "the ARN's account must be the app id, %s",
                         aws_account_format(p->out->id.account, account));
     }
     if (rc.err != E_OK) {
-        return AWS_FAIL(
-            p->error, "NotFound",
-            "KeyId must be NAME, alias/NAME or an ARN, and may end in #CONTEXT and :VERSION");
+        return AWS_FAIL(p->error, "NotFound",
+                        "KeyId must be NAME, alias/NAME or an ARN, followed by "
+                        "[:VERSION][#CONTEXT]; a context has no space, : or #");
     }
     return OK;
 }
