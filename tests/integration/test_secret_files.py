@@ -12,9 +12,11 @@ import pytest
 
 import harness
 import sdk_keys
+from agent_process import Agent
 from chain import ANVIL
 from harness import ROOT, Node, Wallet
 from sdk_drivers import DRIVERS, PYTHON, SDK, Driver, agent, blocks, ctl, running, shell
+from test_agent import Tap
 
 PAGE = "docs/developers/secret-files.md"
 (MODULE,), (SCRIPT,) = blocks(PAGE, "python"), blocks(PAGE, "sh")
@@ -180,6 +182,19 @@ def test_only_the_images_minimum_survives_a_restore_or_loss(
             assert instance.load() is None
             assert instance.receive(second) == "Refused: this image needs serial 3 or higher"
             assert instance.receive(third) == 3 and instance.load() == values(3)
+
+
+def test_a_running_instance_accepts_a_file_after_a_loss(instance: Instance, developer: Developer,
+                                                        make_node: Callable[..., Node]) -> None:
+    node, file = make_node(), developer.pack(1)
+    with Tap(node, holds=False) as tap, Agent("--dev-dir", node.dir, "--server", tap.address) as tapped:
+        instance.start(developer, tapped.socket)
+        assert instance.receive(file) == 1
+        node.stop()
+        (node.dir / "data.backup").unlink()
+        node.start()
+        assert instance.load() is None
+        assert instance.receive(file) == 1 and instance.load() == values(1)
 
 
 def test_a_new_wallet_ignores_what_a_leaked_wallet_stored(instance: Instance, developer: Developer,
