@@ -10,7 +10,9 @@ from typing import Any
 
 import pytest
 
+import aws_port
 import child_keys
+from agent_process import Agent
 from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, ROOT, Node,
                      Wallet, fails)
 from test_cli import run
@@ -188,6 +190,10 @@ def test_release_0_2_refuses_a_child_and_the_client_moves_on(tmp_path: pathlib.P
             run("--dev-dir", node.dir, "key", "create", "w", "--type", "ed25519")
         with fails(INVALID_ARGUMENT, "name: must have"):
             new_keys(old).Sign("w#a", version=1)
+        with Agent("--dev-dir", old.dir, *aws_port.OPTIONS) as agent:
+            port = aws_port.Port(agent)
+            port.call("Sign", KeyId="wallet", Message=b"m", SigningAlgorithm="ECDSA_SHA_256")
+            assert port.post("GetPublicKey", {"KeyId": "wallet#a"})[0] != 200
 
         def sign(name: str, *nodes: Node) -> Any:
             servers = "--server", ",".join(f"127.0.0.1:{node.rpc[1]}" for node in nodes)
