@@ -18,7 +18,8 @@ import aws_port
 import harness
 from agent_process import Agent, fails
 from aws_port import KEYS, OPTIONS, Port
-from harness import DEADLINE_S, Node, eventually
+from harness import DEADLINE_S, Node, Wallet, eventually
+from test_agent import Tap
 from test_owner import run
 from test_privileges import OWN_NETWORK, need
 
@@ -230,6 +231,11 @@ def test_rotations_change_nothing_until_a_version_is_disabled(make_node: Any) ->
         assert port.error("Decrypt", {"CiphertextBlob": belongings.blobs[0]}) == "Disabled"
         port.call("Decrypt", CiphertextBlob=belongings.blobs[-1])
         assert port.call("DescribeKey", KeyId="cards")["KeyMetadata"]["Enabled"]
+        for name in "wallet", "cards":
+            run("--dev-dir", node.dir, "key", "enable", name, "--version", 1, "--app-id", 1001)
+        assert port.error("Sign", SIGN) == "KMSInternal"
+        eventually("version 1 is verified", lambda: port.post("Sign", SIGN)[0] == 200)
+        belongings.check(port)
 
 
 def test_the_rate_limit_throttles(make_node: Any) -> None:
@@ -307,3 +313,98 @@ def test_another_app_gets_no_call(node: Node, agent: Agent) -> None:
     eventually("the right app is served", agent.is_serving)
     with fails("NOT_FOUND"):
         agent.call("KeyService/DescribeKey", name="never")
+
+
+# --- changes under a running agent -------------------------------------------------------------------
+
+@contextlib.contextmanager
+def tapped(node: Node, *words: str) -> Iterator[tuple[Tap, Agent]]:
+    with Tap(node, holds=False) as tap:
+        with Agent("--dev-dir", node.dir, "--server", tap.address, *words) as agent:
+            yield tap, agent
+
+
+@contextlib.contextmanager
+def losing_data(tap: Tap) -> Iterator[None]:
+    """Restarts the node, which the agent reaches only after the block."""
+    node, tap.node = tap.node, None
+    node.stop()
+    (node.dir / "data.backup").unlink(missing_ok=True)
+    node.start()
+    yield
+    tap.node = node
+
+
+def test_lost_keys_are_created_again_as_they_were(make_node: Any) -> None:
+    node, belongings = make_node(), aws_port.Belongings()
+    key = "--dev-dir", node.dir, "key"
+    run(*key, "create", "leaked", "--type", "p256")
+    run(*key, "disable", "leaked", "--version", 1)
+    with tapped(node, "--key=leaked=p256", *OPTIONS) as (tap, agent):
+        port = Port(agent)
+        belongings.check(port)
+        with losing_data(tap):
+            run("--dev-dir", node.dir, "rotate", "--yes")
+        eventually("the node responds", lambda: port.post("DescribeKey", {"KeyId": "leaked"})[0] == 400)
+        agent.logged("--key leaked: the key is lost")
+        eventually("the wallet is back",
+                   lambda: port.post("Sign", {**SIGN, "KeyId": "wallet#alice"})[0] == 200)
+        eventually("the socket's key is back",
+                   lambda: not agent.begin("KeyService/Encrypt", name="cards").exception())
+        belongings.check(port)
+        assert port.error("DescribeKey", {"KeyId": "leaked"}) == "NotFound"
+
+
+@pytest.mark.parametrize("attribute", ["", ",generation=0"])
+def test_another_key_under_the_name_changes_no_address(make_node: Any, attribute: str) -> None:
+    node, child = make_node(), {**SIGN, "KeyId": "wallet#alice"}
+    options = "--aws-kms-port=0", "--key=wallet=secp256k1" + attribute, "--key=tokens=p256"
+    with tapped(node, *options) as (tap, agent):
+        port = Port(agent)
+        signed, public = port.call("Sign", **child), port.call("GetPublicKey", KeyId="wallet#alice")
+        with losing_data(tap):
+            run("--dev-dir", node.dir, "rotate", "--yes")
+            for name in "wallet", "tokens":
+                run("--dev-dir", node.dir, "key", "create", name, "--type", "secp256k1")
+            agent.kill()  # The next agent process must remember the keys.
+        agent.logged("--key wallet: .*has generation 1")
+        assert port.call("Sign", **child) == signed
+        assert port.call("GetPublicKey", KeyId="wallet#alice") == public
+        port.call("Verify", Signature=signed["Signature"], **child)
+        for name in "wallet", "wallet:1", "tokens", "tokens#alice":
+            assert port.error("Sign", {**SIGN, "KeyId": name}) == "KMSInvalidState"
+            assert port.error("GetPublicKey", {"KeyId": name}) == "KMSInvalidState"
+
+
+def test_children_in_a_later_generation(make_node: Any) -> None:
+    node = make_node()
+    run("--dev-dir", node.dir, "rotate", "--yes")
+    with Agent("--dev-dir", node.dir, *OPTIONS) as agent:
+        port = Port(agent)
+        aws_port.Belongings().check(port)
+        child, older, parent = (agent.call("KeyService/GetPublicKey", name=name, version=1)
+                                for name in ("wallet#alice", "wallet@0#alice", "wallet"))
+        assert child.generation == 1 and child.public_key not in (older.public_key, parent.public_key)
+        assert port.call("GetPublicKey", KeyId="wallet#alice")["PublicKey"].endswith(child.public_key)
+
+
+@pytest.mark.parametrize("option", ["--app-id=1001", "--key=a=p256"])
+def test_calls_stop_until_the_app_is_confirmed_again(make_node: Any, option: str) -> None:
+    node = make_node(REGISTRY_REFRESH_SECONDS=1)
+    wallet = Wallet(bytes.fromhex((node.dir / "app.key").read_text()))
+    with tapped(node, option, "--timeout=2s") as (tap, agent):
+        def error() -> str:
+            failure = agent.begin("WhoAmI").exception()
+            return str(failure.details()) if failure else ""
+
+        eventually("the agent serves", agent.is_serving)
+        with losing_data(tap):
+            eventually("a failed probe stops calls", lambda: "cannot call yet" in error())
+        eventually("the agent serves again", lambda: not error())
+        node.change_instance(wallet, status="STOPPED")
+        eventually("a call is refused", lambda: "STOPPED" in error())
+        assert "cannot call yet" in error()
+        with node.edit() as registry:
+            registry["instances"] = [i for i in registry["instances"] if i["status"] != "STOPPED"]
+            harness.add_instance(registry, wallet, 1002)
+        eventually("the other app is refused", lambda: "registered under app 1002, but" in error())

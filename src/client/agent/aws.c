@@ -2,6 +2,9 @@
 /* Admits AWS KMS requests, and translates them to calls of KeyService. The module aws_kms has the formats. */
 #include "agent/aws.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "agent/platform_http.h"
 #include "aws_kms/response.h"
 #include "base/text.h"
@@ -13,9 +16,11 @@
 /* One request, in its exchange's arena. */
 struct job {
     struct http_exchange *x;
+    struct agent_creation *creation;
     struct aws_request request;
     const struct agent_key *key;
-    char name[CHILD_NAME_BYTES_MAX + 1];
+    const struct agent_key *pin; /* When the call started. May be NULL. */
+    char name[CHILD_NAME_BYTES_MAX + sizeof("@4294967295")];
     union {
         ProtobufCMessage base;
         Novakms__V1__EncryptRequest encrypt;
@@ -33,6 +38,12 @@ static struct span span_of(ProtobufCBinaryData data) {
 
 static ProtobufCBinaryData data_of(struct span span) {
     return (ProtobufCBinaryData){ span.len, (uint8_t *)(uintptr_t)span.ptr };
+}
+
+static bool uses_first_key_pair(const struct aws_request *request) {
+    return aws_signing_version(&request->id) == 1 &&
+           (request->operation == AWS_SIGN || request->operation == AWS_VERIFY ||
+            request->operation == AWS_GET_PUBLIC_KEY);
 }
 
 /* ---- Responses ---- */
@@ -116,13 +127,24 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
 }
 
 /* After a loss of data, another key may have been created under the name while this agent was running. */
-static bool is_listed_key(const struct job *job, const struct aws_result *result) {
-    const struct span expected = { job->key->public_key, job->key->public_key_len };
-    const bool is_pinned = expected.len > 0 && result->public_key.len > 0 &&
-                           aws_signing_version(&job->request.id) == 1 &&
-                           span_equal(job->request.id.name, job->key->name);
-    return result->type == job->key->type &&
-           (!is_pinned || span_equal(result->public_key, expected));
+static RC check_key(const struct job *job, const struct aws_result *result,
+                    struct aws_error *error) {
+    bool is_same = result->type == job->key->type;
+    if (is_same && uses_first_key_pair(&job->request)) {
+        if (job->pin == NULL) {
+            agent_creation_check(job->creation, job->key);
+            return FAIL(&error->why, UNAVAILABLE,
+                        "version 1 was disabled at startup, and the agent has not verified it yet");
+        }
+        const struct span expected = { job->pin->public_key, job->pin->public_key_len };
+        is_same = child_name_has_context(job->request.id.name) ||
+                  span_equal(result->public_key, expected);
+    }
+    if (!is_same) {
+        return AWS_FAIL(error, "KMSInvalidState",
+                        "the key no longer has the type or the public key that it had at startup");
+    }
+    return OK;
 }
 
 static RC finish(const struct job *job, const struct agent_outcome *outcome,
@@ -134,10 +156,7 @@ static RC finish(const struct job *job, const struct agent_outcome *outcome,
     struct aws_result result = { .type = job->key->type };
     struct span body = SPAN_EMPTY;
     TRY(read_result(job->request.operation, outcome->answer, &result));
-    if (!is_listed_key(job, &result)) {
-        return AWS_FAIL(error, "KMSInvalidState",
-                        "the key no longer has the type or the public key that --key names");
-    }
+    TRY(check_key(job, &result, error));
     TRY(aws_response_write(&job->request, &result, &body, error));
     respond(job->x, 200, body);
     return OK;
@@ -154,10 +173,24 @@ static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
 
 /* ---- Requests ---- */
 
+/* A child has no known public key to compare, so its name selects the pinned generation. A parent gets no selector,
+ * which nodes of 0.2.0 would refuse. */
+static void write_name(struct job *job) {
+    const struct span name = job->request.id.name;
+    const size_t parent_len = job->key->name.len;
+    memcpy(job->name, name.ptr, name.len);
+    if (name.len > parent_len && job->pin != NULL && uses_first_key_pair(&job->request)) {
+        const int len = snprintf(job->name + parent_len, sizeof(job->name) - parent_len,
+                                 "@%" PRIu32 "%.*s", job->pin->generation,
+                                 (int)(name.len - parent_len), (const char *)name.ptr + parent_len);
+        ASSERT(len > 0 && (size_t)len < sizeof(job->name) - parent_len);
+    }
+}
+
 /* Fills job->call, and returns its method. */
 static const char *make_call(struct job *job) {
     const struct aws_request *request = &job->request;
-    memcpy(job->name, request->id.name.ptr, request->id.name.len);
+    write_name(job);
     switch (request->operation) {
     case AWS_ENCRYPT:
         novakms__v1__encrypt_request__init(&job->call.encrypt);
@@ -208,6 +241,7 @@ static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct 
         return AWS_FAIL(error, "NotFound", "novakms-agent was not started with --key %.*s=TYPE",
                         (int)parent.len, (const char *)parent.ptr);
     }
+    job->pin = agent_creation_pin(job->creation, job->key);
     TRY(aws_request_fit(&job->request, job->key->type, error));
     const struct agent_ask ask = {
         .raw = { .service = &novakms__v1__key_service__descriptor,
@@ -275,8 +309,7 @@ static RC admit(const struct http_exchange *x, struct span target, struct aws_er
 }
 
 /* On success, the exchange has ended or waits for the cluster. */
-static RC start(const struct agent_creation *creation, struct http_exchange *x,
-                struct aws_error *error) {
+static RC start(struct agent_creation *creation, struct http_exchange *x, struct aws_error *error) {
     struct agent_upstream *upstream = creation->upstream;
     const struct span target = header(x, "x-amz-target");
     TRY(admit(x, target, error));
@@ -289,7 +322,7 @@ static RC start(const struct agent_creation *creation, struct http_exchange *x,
     }
     struct job *job = arena_take(http_exchange_arena(x), sizeof(*job));
     ENSURE(job != NULL, NOMEM);
-    *job = (struct job){ .x = x, .request.arena = http_exchange_arena(x) };
+    *job = (struct job){ .x = x, .creation = creation, .request.arena = http_exchange_arena(x) };
     job->request.id.account = app_id;
     job->request.id.region = aws_region_of(header(x, "authorization"));
     TRY(aws_request_read(&job->request, target, http_exchange_request(x)->body, error));

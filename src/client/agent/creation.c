@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls CreateKey for each --key, one at a time (creation.h). */
+/* Checks the keys that are due, in rounds and one call at a time (creation.h). A check has up to three steps:
+ * FIND keeps a lost key without a pin from being created, CREATE calls CreateKey, and READ pins a key pair. */
 #include "agent/creation.h"
 
 #include "base/log.h"
@@ -9,40 +10,137 @@
 
 static void ask(uv_timer_t *timer);
 
+static const struct agent_key_list *keys_of(const struct agent_creation *creation) {
+    return &creation->upstream->options->keys;
+}
+
+static bool has_started(const struct agent_creation *creation) {
+    return atomic_load(&creation->upstream->memory->has_keys);
+}
+
+const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
+                                           const struct agent_key *key) {
+    const struct agent_pin *pin = &creation->upstream->memory->pins[key - keys_of(creation)->at];
+    return atomic_load(&pin->is_set) ? &pin->key : NULL;
+}
+
+/* The option's own attributes take precedence. */
+static void set_pin(const struct agent_creation *creation, uint32_t generation,
+                    struct span public_key) {
+    struct agent_pin *pin = &creation->upstream->memory->pins[creation->key_idx];
+    pin->key = keys_of(creation)->at[creation->key_idx];
+    if (!pin->key.has_generation) {
+        pin->key.has_generation = true;
+        pin->key.generation = generation;
+    }
+    if (pin->key.public_key_len == 0 && public_key.len > 0) {
+        pin->key.public_key_len = public_key.len;
+        memcpy(pin->key.public_key, public_key.ptr, public_key.len);
+    }
+    atomic_store(&pin->is_set, true);
+}
+
+static void next_key(struct agent_creation *creation, bool stays_due) {
+    creation->is_due[creation->key_idx++] = stays_due;
+    creation->step = AGENT_KEY_FIND;
+}
+
+static RC note_created(struct agent_creation *creation, const struct agent_key *key,
+                       const Novakms__V1__CreateKeyResponse *response) {
+    const Novakms__V1__KeyInfo *info = response->key;
+    ENSURE(info != NULL, MALFORMED);
+    if (!has_started(creation)) {
+        LOG(INFO, "agent.key", "%s %s", creation->name,
+            response->created ? "was created" : "exists");
+    } else if (response->created) {
+        LOG(WARN, "agent.key", "%s was lost, and was created again with version 1", creation->name);
+    }
+    if (agent_creation_pin(creation, key) == NULL && info->lowest_enabled_version == 1) {
+        if (named_key_public_len(key->type) > 0) {
+            creation->step = AGENT_KEY_READ;
+            return OK;
+        }
+        /* info has the newest version's generation, and no older version has a later one. */
+        if (key->has_generation || info->newest_version == 1 || info->generation == 0) {
+            set_pin(creation, info->generation, SPAN_EMPTY);
+        }
+    }
+    next_key(creation, false);
+    return OK;
+}
+
+static RC note_response(struct agent_creation *creation, const void *answer) {
+    const struct agent_key *key = &keys_of(creation)->at[creation->key_idx];
+    if (creation->step == AGENT_KEY_FIND) {
+        creation->step = AGENT_KEY_CREATE;
+        return OK;
+    }
+    if (creation->step == AGENT_KEY_CREATE) {
+        return note_created(creation, key, answer);
+    }
+    const Novakms__V1__GetPublicKeyResponse *response = answer;
+    const struct span public_key = { response->public_key.data, response->public_key.len };
+    ENSURE(public_key.len == named_key_public_len(key->type), MALFORMED);
+    set_pin(creation, response->generation, public_key);
+    next_key(creation, false);
+    return OK;
+}
+
+static void note_failure(struct agent_creation *creation, struct status *why) {
+    const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
+                          why->code == STATUS_FAILED_PRECONDITION;
+    if (creation->step == AGENT_KEY_FIND && why->code == STATUS_NOT_FOUND) {
+        status_set(why, STATUS_NOT_FOUND,
+                   "the key is lost, and its version 1 was disabled or has an unknown generation; "
+                   "the app's owner must create it again");
+    }
+    status_lead(why, "--key %s: ", creation->name);
+    if (strcmp(why->text, creation->failure.text) != 0) {
+        char line[STATUS_TEXT_BYTES];
+        creation->failure = *why;
+        LOG(WARN, "agent.key", "waiting for %s",
+            text_escape(span_str(why->text), line, sizeof(line)));
+    }
+    creation->step = AGENT_KEY_FIND;
+    if (has_started(creation)) { /* One key must not block the others. */
+        next_key(creation, !is_final);
+    }
+}
+
 static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
     struct agent_creation *creation = ctx;
     creation->call = NULL;
+    struct rc rc = ERR(UNAVAILABLE);
     if (outcome->answer != NULL) {
-        const Novakms__V1__CreateKeyResponse *response = (const void *)outcome->answer;
-        LOG(INFO, "agent.key", "%s %s", creation->name,
-            response->created ? "was created" : "exists");
-        creation->key_idx++;
-        (void)uv_timer_start(&creation->timer, ask, 0, 0);
-        return;
+        rc = note_response(creation, outcome->answer);
     }
-    struct status why = outcome->why;
-    status_lead(&why, "--key %s: ", creation->name);
-    if (strcmp(why.text, creation->failure.text) != 0) {
-        char line[STATUS_TEXT_BYTES];
-        creation->failure = why;
-        LOG(WARN, "agent.key", "waiting for %s",
-            text_escape(span_str(why.text), line, sizeof(line)));
+    if (rc.err != E_OK) {
+        struct status why = outcome->why;
+        status_complete(&why, rc);
+        note_failure(creation, &why);
     }
-    (void)uv_timer_start(&creation->timer, ask, PAUSE_MS, 0);
+    (void)uv_timer_start(&creation->timer, ask, rc.err == E_OK ? 0 : PAUSE_MS, 0);
 }
 
-static void ask(uv_timer_t *timer) {
-    struct agent_creation *creation = timer->data;
-    const struct agent_key_list *keys = &creation->upstream->options->keys;
-    if (creation->key_idx == keys->count) {
-        atomic_store(&creation->upstream->memory->has_keys, true);
-        creation->complete_cb();
-        return;
-    }
-    const struct agent_key *key = &keys->at[creation->key_idx];
-    Novakms__V1__CreateKeyRequest *request = &creation->request;
+/* Fills creation->request for the current step, and returns its method. */
+static const char *make_call(struct agent_creation *creation, const struct agent_key *listed) {
+    const struct agent_key *pin = agent_creation_pin(creation, listed);
+    const struct agent_key *key = pin != NULL ? pin : listed;
     memcpy(creation->name, key->name.ptr, key->name.len);
     creation->name[key->name.len] = '\0';
+    if (creation->step == AGENT_KEY_FIND && pin == NULL && has_started(creation)) {
+        novakms__v1__describe_key_request__init(&creation->request.find);
+        creation->request.find.name = creation->name;
+        return "DescribeKey";
+    }
+    if (creation->step == AGENT_KEY_READ) {
+        novakms__v1__get_public_key_request__init(&creation->request.read);
+        creation->request.read.name = creation->name;
+        creation->request.read.version = 1;
+        return "GetPublicKey";
+    }
+    creation->step = AGENT_KEY_CREATE;
+    Novakms__V1__CreateKeyRequest *request = &creation->request.create;
     novakms__v1__create_key_request__init(request);
     request->name = creation->name;
     request->type = (Novakms__V1__KeyType)key->type;
@@ -54,12 +152,44 @@ static void ask(uv_timer_t *timer) {
             NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
         request->generation = key->generation;
     }
+    return "CreateKey";
+}
+
+static void ask(uv_timer_t *timer) {
+    struct agent_creation *creation = timer->data;
+    const struct agent_key_list *keys = keys_of(creation);
+    const bool is_new_round = creation->key_idx == 0;
+    if (!agent_upstream_is_serving(creation->upstream)) {
+        creation->step = AGENT_KEY_FIND;
+        return; /* agent_creation_resume continues. */
+    }
+    while (creation->key_idx < keys->count && !creation->is_due[creation->key_idx]) {
+        creation->key_idx++;
+    }
+    if (creation->key_idx == keys->count) {
+        creation->key_idx = 0;
+        if (!is_new_round) {
+            (void)uv_timer_start(timer, ask, PAUSE_MS, 0);
+        }
+        if (!atomic_exchange(&creation->upstream->memory->has_keys, true)) {
+            creation->complete_cb();
+        }
+        return;
+    }
     const struct agent_ask call = { .raw = { .service = &novakms__v1__key_service__descriptor,
-                                             .method = "CreateKey",
-                                             .request = &request->base },
+                                             .method =
+                                                 make_call(creation, &keys->at[creation->key_idx]),
+                                             .request = &creation->request.base },
                                     .ctx = creation,
                                     .ended_cb = ended_cb };
     creation->call = agent_call_start(creation->upstream, &call);
+}
+
+/* Never shortens a pause. */
+static void wake(struct agent_creation *creation) {
+    if (creation->call == NULL && uv_is_active((uv_handle_t *)&creation->timer) == 0) {
+        (void)uv_timer_start(&creation->timer, ask, 0, 0);
+    }
 }
 
 void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop) {
@@ -68,8 +198,32 @@ void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop) {
 }
 
 void agent_creation_resume(struct agent_creation *creation) {
-    if (creation->call == NULL && !atomic_load(&creation->upstream->memory->has_keys)) {
-        (void)uv_timer_start(&creation->timer, ask, 0, 0);
+    for (size_t i = 0; i < keys_of(creation)->count; i++) {
+        creation->is_due[i] = true;
+    }
+    wake(creation);
+}
+
+void agent_creation_check(struct agent_creation *creation, const struct agent_key *key) {
+    creation->is_due[key - keys_of(creation)->at] = true;
+    wake(creation);
+}
+
+void agent_creation_note_missing(void *ctx, const struct client_raw *raw) {
+    if (raw->service != &novakms__v1__key_service__descriptor) {
+        return;
+    }
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(raw->request->descriptor, "name");
+    if (field == NULL) {
+        return;
+    }
+    const char *name = NULL;
+    memcpy(&name, (const uint8_t *)raw->request + field->offset, sizeof(name));
+    const struct span parent = { (const uint8_t *)name, strcspn(name, "@#") };
+    const struct agent_key *key = agent_key_list_find(keys_of(ctx), parent);
+    if (key != NULL) {
+        agent_creation_check(ctx, key);
     }
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates the keys of --key, or confirms that they exist as listed. It retries every failure, because the
- * application's owner may fix the cause. Use it only on the upstream's loop. */
+/* Creates the keys of --key, or confirms that they exist as listed, and pins each key's version 1. At startup it
+ * retries every failure, because the application's owner may fix the cause. Later it creates a lost key again,
+ * but only as pinned. Use it only on the upstream's loop. */
 #pragma once
 
 #include "agent/upstream.h"
@@ -11,16 +12,31 @@ struct agent_creation {
     struct agent_upstream *upstream;
     void (*complete_cb)(void); /* Runs after agent_memory.has_keys is set. */
 
-    uv_timer_t timer;        /* Until the next call. */
-    struct agent_call *call; /* NULL: none is in flight. */
+    uv_timer_t timer;                 /* Until the next call. */
+    struct agent_call *call;          /* NULL: none is in flight. */
+    bool is_due[AGENT_KEY_COUNT_MAX]; /* The key is to be checked. */
     size_t key_idx;
+    enum { AGENT_KEY_FIND, AGENT_KEY_CREATE, AGENT_KEY_READ } step;
     char name[NAMED_KEY_NAME_BYTES_MAX + 1];
-    Novakms__V1__CreateKeyRequest request;
+    union {
+        ProtobufCMessage base;
+        Novakms__V1__DescribeKeyRequest find;
+        Novakms__V1__CreateKeyRequest create;
+        Novakms__V1__GetPublicKeyRequest read;
+    } request;
     struct status failure; /* The last one. */
 };
 
 void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop);
-/* Call it whenever the upstream starts serving. Does nothing once any agent process has finished. */
+/* Call it whenever the upstream starts serving. Checks all keys. */
 void agent_creation_resume(struct agent_creation *creation);
+/* Schedules a check of a key in the options' list. A key is checked at most once a second. */
+void agent_creation_check(struct agent_creation *creation, const struct agent_key *key);
+/* The upstream's not_found_cb, for the struct agent_creation in ctx. Checks the key that the request names. */
+void agent_creation_note_missing(void *ctx, const struct client_raw *raw);
+/* Returns the pin of a key in the options' list, borrowed. NULL if version 1 was disabled, or if it is a rotated
+ * cipher's and its generation is unknown. */
+const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
+                                           const struct agent_key *key);
 /* Call it before closing the upstream. *creation must stay valid for one more loop iteration. */
 void agent_creation_close(struct agent_creation *creation);

@@ -216,9 +216,11 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
             "keys in memory could be swapped to disk; raise the limit (ulimit -l unlimited)");
     }
     static struct agent a; /* Too large for a stack frame. */
-    a.upstream = (struct agent_upstream){
-        .options = o, .memory = memory, .serving_cb = create_keys, .serving_ctx = &a.creation
-    };
+    a.upstream = (struct agent_upstream){ .options = o,
+                                          .memory = memory,
+                                          .serving_cb = create_keys,
+                                          .not_found_cb = agent_creation_note_missing,
+                                          .ctx = &a.creation };
     a.creation = (struct agent_creation){ .upstream = &a.upstream, .complete_cb = tell_parent };
     a.fetch = (struct agent_fetch){ .upstream = &a.upstream,
                                     .secrets = secrets,

@@ -80,44 +80,57 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
         LOG(INFO, "agent.ready", "app=%" PRIu64 " instance=%" PRIu64, caller->app_id,
             caller->instance_id);
         u->state = (struct status){ .code = STATUS_OK };
-        u->serving_cb(u->serving_ctx);
+        u->serving_cb(u->ctx);
     }
     u->pause_ms = PAUSE_MS_MIN;
     probe_in(u, PROBE_MS);
 }
 
-/* With --app-id, calls stop until a probe finds that app again: a refused instance may be registered again. */
-static void forget_app_if_refused(const struct agent_upstream *u, enum novakms_code code) {
-    if (u->options->app_id != 0 && code == NOVAKMS_PERMISSION_DENIED) {
-        atomic_store(&u->memory->app_id, 0);
-    }
+/* Returns true if calls are forwarded only while a probe has confirmed the app. */
+static bool is_bound_to_app(const struct agent_upstream *u) {
+    return u->options->app_id != 0 || u->options->keys.count > 0;
+}
+
+/* Stops calls until a probe finds the app again: the wallet may by then be registered under another. */
+static void forget_app(struct agent_upstream *u, const char *text) {
+    atomic_store(&u->memory->app_id, 0);
+    note_failure(u, text);
 }
 
 static void note_caller(struct agent_upstream *u, const struct novakms_caller *caller) {
-    if (u->options->app_id == 0 || u->options->app_id == caller->app_id) {
-        atomic_store(&u->memory->app_id, caller->app_id);
-        note_success(u, caller);
+    const bool has_option = u->options->app_id != 0;
+    const uint64_t wanted = has_option ? u->options->app_id : atomic_load(&u->memory->first_app_id);
+    if (wanted == 0) {
+        atomic_store(&u->memory->first_app_id, caller->app_id);
+    } else if (wanted != caller->app_id && is_bound_to_app(u)) {
+        struct status why = { 0 };
+        status_set(&why, STATUS_UNAVAILABLE,
+                   "the instance is registered under app %" PRIu64 ", but %s %" PRIu64,
+                   caller->app_id, has_option ? "--app-id is" : "the keys of --key belong to app",
+                   wanted);
+        forget_app(u, why.text);
         return;
     }
-    struct status why = { 0 };
-    status_set(&why, STATUS_UNAVAILABLE,
-               "the instance is registered under app %" PRIu64 ", but --app-id is %" PRIu64,
-               caller->app_id, u->options->app_id);
-    atomic_store(&u->memory->app_id, 0);
-    note_failure(u, why.text);
+    atomic_store(&u->memory->app_id, caller->app_id);
+    note_success(u, caller);
+}
+
+static void note_failed_probe(struct agent_upstream *u, const struct novakms_result *result) {
+    if (result->retry_after_ms == 0) {
+        forget_app(u, result->text);
+    } else if (!agent_upstream_is_serving(u)) {
+        note_failure(u, result->text);
+    } else { /* A rate-limited application still counts as being served. */
+        probe_in(u, is_bound_to_app(u) ? PAUSE_MS_MAX : PROBE_MS);
+    }
 }
 
 static void on_probed(void *data, struct novakms_result *result) {
     struct agent_upstream *u = data;
-    /* A rate-limited application still counts as being served. */
-    bool is_only_busy = result->retry_after_ms != 0 && agent_upstream_is_serving(u);
     if (result->code == NOVAKMS_OK) {
         note_caller(u, &result->caller);
-    } else if (is_only_busy) {
-        note_success(u, &result->caller);
     } else if (u->client != NULL) { /* Otherwise the client is closing. */
-        forget_app_if_refused(u, result->code);
-        note_failure(u, result->text);
+        note_failed_probe(u, result);
     }
     novakms_free(&result);
 }
@@ -131,12 +144,18 @@ static void probe(uv_timer_t *timer) {
     }
     if (rc.err != E_OK) {
         status_complete(&why, rc);
-        note_failure(u, why.text);
+        forget_app(u, why.text);
     }
 }
 
 /* A failure may affect only this call, so schedule a probe to find out. */
-static void doubt(struct agent_upstream *u, enum novakms_code code) {
+static void doubt(struct agent_upstream *u, const struct novakms_result *result) {
+    const enum novakms_code code = result->code;
+    const enum status_reason reason = (enum status_reason)result->reason;
+    if ((reason == REASON_WALLET_NOT_REGISTERED || reason == REASON_WALLET_NOT_PERMITTED) &&
+        is_bound_to_app(u) && atomic_load(&u->memory->app_id) != 0) {
+        forget_app(u, result->text);
+    }
     bool may_be_general = code == NOVAKMS_UNAVAILABLE || code == NOVAKMS_DEADLINE_EXCEEDED ||
                           code == NOVAKMS_PERMISSION_DENIED || code == NOVAKMS_UNAUTHENTICATED;
     if (may_be_general && uv_timer_get_due_in(&u->timer) > PAUSE_MS_MAX) {
@@ -198,12 +217,15 @@ static void on_result(void *data, struct novakms_result *result) {
     struct agent_call *call = data;
     if (call->upstream->client != NULL) {
         remember_order(call->upstream); /* Before the application sees the result. */
-        doubt(call->upstream, result->code);
+        doubt(call->upstream, result);
     }
     if (call->ask.ended_cb != NULL) {
         struct agent_outcome outcome = { .answer = client_answer(result) };
         if (outcome.answer == NULL) {
             read_failure(result, &outcome);
+        }
+        if (result->code == NOVAKMS_NOT_FOUND && call->upstream->client != NULL) {
+            call->upstream->not_found_cb(call->upstream->ctx, &call->ask.raw);
         }
         call->ask.ended_cb(call->ask.ctx, &outcome);
     }
@@ -213,7 +235,7 @@ static void on_result(void *data, struct novakms_result *result) {
 
 static RC forward(struct agent_upstream *u, const struct agent_ask *ask, struct agent_call **out) {
     ENSURE(u->client != NULL, UNAVAILABLE);
-    ENSURE(u->options->app_id == 0 || atomic_load(&u->memory->app_id) != 0, UNAVAILABLE);
+    ENSURE(!is_bound_to_app(u) || atomic_load(&u->memory->app_id) != 0, UNAVAILABLE);
     /* A document is useful only to the party that has the TLS connection to its node. */
     ENSURE(strcmp(ask->raw.method, "GetAttestation") != 0, NOT_FOUND);
     ENSURE(u->call_count < AGENT_CALL_COUNT_MAX, QUOTA);

@@ -13,22 +13,32 @@
 #define AGENT_CALL_COUNT_MAX 1024u
 #define AGENT_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
+/* A key of --key, completed with the generation and public key that its version 1 had when first seen. */
+struct agent_pin {
+    struct agent_key key;
+    atomic_bool is_set; /* key is valid, and never changes again. */
+};
+
 /* What survives a restart of the agent, in memory shared with the parent. Not secret. */
 struct agent_memory {
     /* The session timestamps. Double-buffered, because the agent may be killed during an update. */
     struct client_order orders[2];
     atomic_bool is_second;
-    atomic_uint_least64_t app_id; /* From the last probe. 0: unknown, or refused by --app-id. */
+    atomic_uint_least64_t app_id; /* From the last probe. 0: unknown, or no longer confirmed. */
+    atomic_uint_least64_t first_app_id;         /* The first that was accepted, or 0. */
+    struct agent_pin pins[AGENT_KEY_COUNT_MAX]; /* In the order of --key. */
     atomic_bool has_keys; /* A node has accepted the instance, and all keys of --key exist. */
 };
 
-/* Embed it in its owner, which sets the first four fields (they must outlive it) and zeroes the
+/* Embed it in its owner, which sets the first five fields (they must outlive it) and zeroes the
  * rest. */
 struct agent_upstream {
     const struct agent_options *options;
     struct agent_memory *memory;
     void (*serving_cb)(void *ctx); /* Called whenever keys become available. */
-    void *serving_ctx;
+    /* Called with each request that fails with NOT_FOUND, which it borrows. */
+    void (*not_found_cb)(void *ctx, const struct client_raw *raw);
+    void *ctx;
 
     struct novakms *client; /* NULL until it could be opened. */
     struct status state;    /* OK, or why keys are unavailable. */
