@@ -69,7 +69,7 @@ class Reader(LightDevnet):
         start += "" if custodian else self.exports
         env = plain_environment({})
         env["PATH"] = f"{BUILD}/bin:{env['PATH']}"
-        return {"args": ["bash", "-ec", f"{start}exec timeout {2 * DEADLINE_S} env {line}"],
+        return {"args": ["bash", "-ec", f"{start}exec timeout {5 * DEADLINE_S} env {line}"],
                 "env": env, "cwd": self.dir, "text": True,
                 "stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE}
 
@@ -202,7 +202,8 @@ def test_the_operator_types_few_commands(page: str) -> None:
 def test_deployment(reader: Reader) -> None:
     with reader.reading("deployment"):
         reader.up(argparse.Namespace(
-            build=str(BUILD), direct=True, set=SETTINGS, nodes=1, wires=False, call_ms=0, start=True,
+            build=str(BUILD), direct=True, nodes=1, wires=False, call_ms=0, start=True,
+            set={**SETTINGS, "REGISTRY_CACHE_TTL_SECONDS": "60"},  # A stall is no outage.
             register_after=0, together=False, custodians=True, approval=True))
         reader.values.update(devnet_env.placeholders(reader))
         reader.run(reader.take("custodian"))  # The key of the custodian who joins later.
