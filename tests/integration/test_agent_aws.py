@@ -376,6 +376,33 @@ def test_another_key_under_the_name_changes_no_address(make_node: Any, attribute
             assert port.error("GetPublicKey", {"KeyId": name}) == "KMSInvalidState"
 
 
+def test_a_key_that_was_disabled_since_startup_is_not_created_again(make_node: Any) -> None:
+    node = make_node()
+    with tapped(node, *OPTIONS) as (tap, agent):
+        port = Port(agent)
+        run("--dev-dir", node.dir, "key", "disable", "wallet", "--version", 1)
+        assert port.error("Sign", SIGN) == "Disabled"
+        agent.logged("version 1 of wallet is disabled")
+        with losing_data(tap):
+            pass
+        eventually("the node responds", lambda: port.post("Sign", SIGN)[0] != 500)
+        agent.logged("--key wallet: the key is lost")
+        assert port.error("Sign", SIGN) == "NotFound"
+
+
+def test_children_of_another_master_secret_are_refused(make_node: Any) -> None:
+    node = make_node()
+    with tapped(node, *OPTIONS) as (tap, agent):
+        port = Port(agent)
+        node.env["MASTER_SECRET_HEX"] = "5a" * 32
+        with losing_data(tap):
+            run("--dev-dir", node.dir, "key", "create", "wallet", "--type", "secp256k1")
+            agent.kill()
+        agent.logged("waiting for --key wallet: .*another public key")
+        eventually("the child is refused", lambda: "KMSInvalidState" in str(
+            port.post("GetPublicKey", {"KeyId": "wallet#alice"})))
+
+
 def test_children_in_a_later_generation(make_node: Any) -> None:
     node = make_node()
     run("--dev-dir", node.dir, "rotate", "--yes")

@@ -137,8 +137,9 @@ static RC check_key(const struct job *job, const struct aws_result *result,
                         "version 1 was disabled at startup, and the agent has not verified it yet");
         }
         const struct span expected = { job->pin->public_key, job->pin->public_key_len };
-        is_same = child_name_has_context(job->request.id.name) ||
-                  span_equal(result->public_key, expected);
+        is_same = child_name_has_context(job->request.id.name)
+                      ? !agent_creation_is_foreign(job->creation, job->key)
+                      : span_equal(result->public_key, expected);
     }
     if (!is_same) {
         return AWS_FAIL(error, "KMSInvalidState",

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks the keys that are due, in rounds and one call at a time (creation.h). A check has up to three steps:
- * FIND keeps a lost key without a pin from being created, CREATE calls CreateKey, and READ pins a key pair. */
+ * FIND keeps a lost key from being created unless it is pinned and enabled, CREATE calls CreateKey, and READ pins a
+ * key pair. If CREATE finds another key, COMPARE checks whether the pinned one can still be derived. */
 #include "agent/creation.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "base/log.h"
 #include "base/text.h"
 
 #define PAUSE_MS 1000u
+#define REVIEW_MS 60000u
 
 static void ask(uv_timer_t *timer);
 
@@ -24,10 +29,18 @@ const struct agent_key *agent_creation_pin(const struct agent_creation *creation
     return atomic_load(&pin->is_set) ? &pin->key : NULL;
 }
 
+bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key) {
+    return atomic_load(&creation->upstream->memory->pins[key - keys_of(creation)->at].is_foreign);
+}
+
+static struct agent_pin *current_pin(const struct agent_creation *creation) {
+    return &creation->upstream->memory->pins[creation->key_idx];
+}
+
 /* The option's own attributes take precedence. */
 static void set_pin(const struct agent_creation *creation, uint32_t generation,
                     struct span public_key) {
-    struct agent_pin *pin = &creation->upstream->memory->pins[creation->key_idx];
+    struct agent_pin *pin = current_pin(creation);
     pin->key = keys_of(creation)->at[creation->key_idx];
     if (!pin->key.has_generation) {
         pin->key.has_generation = true;
@@ -49,6 +62,11 @@ static RC note_created(struct agent_creation *creation, const struct agent_key *
                        const Novakms__V1__CreateKeyResponse *response) {
     const Novakms__V1__KeyInfo *info = response->key;
     ENSURE(info != NULL, MALFORMED);
+    const bool is_disabled = info->lowest_enabled_version > 1;
+    if (!atomic_exchange(&current_pin(creation)->is_disabled, is_disabled) && is_disabled) {
+        LOG(INFO, "agent.key", "version 1 of %s is disabled", creation->name);
+    }
+    atomic_store(&current_pin(creation)->is_foreign, false);
     if (!has_started(creation)) {
         LOG(INFO, "agent.key", "%s %s", creation->name,
             response->created ? "was created" : "exists");
@@ -81,7 +99,13 @@ static RC note_response(struct agent_creation *creation, const void *answer) {
     const Novakms__V1__GetPublicKeyResponse *response = answer;
     const struct span public_key = { response->public_key.data, response->public_key.len };
     ENSURE(public_key.len == named_key_public_len(key->type), MALFORMED);
-    set_pin(creation, response->generation, public_key);
+    struct agent_pin *pin = current_pin(creation);
+    if (creation->step == AGENT_KEY_COMPARE) {
+        const struct span pinned = { pin->key.public_key, pin->key.public_key_len };
+        atomic_store(&pin->is_foreign, !span_equal(public_key, pinned));
+    } else {
+        set_pin(creation, response->generation, public_key);
+    }
     next_key(creation, false);
     return OK;
 }
@@ -89,6 +113,10 @@ static RC note_response(struct agent_creation *creation, const void *answer) {
 static void note_failure(struct agent_creation *creation, struct status *why) {
     const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
                           why->code == STATUS_FAILED_PRECONDITION;
+    if (creation->step == AGENT_KEY_COMPARE) { /* CREATE has logged the cause. */
+        next_key(creation, !is_final);
+        return;
+    }
     if (creation->step == AGENT_KEY_FIND && why->code == STATUS_NOT_FOUND) {
         status_set(why, STATUS_NOT_FOUND,
                    "the key is lost, and its version 1 was disabled or has an unknown generation; "
@@ -100,6 +128,11 @@ static void note_failure(struct agent_creation *creation, struct status *why) {
         creation->failure = *why;
         LOG(WARN, "agent.key", "waiting for %s",
             text_escape(span_str(why->text), line, sizeof(line)));
+    }
+    if (is_final && creation->step == AGENT_KEY_CREATE && has_started(creation) &&
+        current_pin(creation)->key.public_key_len > 0) {
+        creation->step = AGENT_KEY_COMPARE;
+        return;
     }
     creation->step = AGENT_KEY_FIND;
     if (has_started(creation)) { /* One key must not block the others. */
@@ -119,7 +152,8 @@ static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
         status_complete(&why, rc);
         note_failure(creation, &why);
     }
-    (void)uv_timer_start(&creation->timer, ask, rc.err == E_OK ? 0 : PAUSE_MS, 0);
+    (void)uv_timer_start(&creation->timer, ask,
+                         rc.err == E_OK || creation->step == AGENT_KEY_COMPARE ? 0 : PAUSE_MS, 0);
 }
 
 /* Fills creation->request for the current step, and returns its method. */
@@ -128,14 +162,18 @@ static const char *make_call(struct agent_creation *creation, const struct agent
     const struct agent_key *key = pin != NULL ? pin : listed;
     memcpy(creation->name, key->name.ptr, key->name.len);
     creation->name[key->name.len] = '\0';
-    if (creation->step == AGENT_KEY_FIND && pin == NULL && has_started(creation)) {
+    if (creation->step == AGENT_KEY_FIND && has_started(creation) &&
+        (pin == NULL || atomic_load(&current_pin(creation)->is_disabled))) {
         novakms__v1__describe_key_request__init(&creation->request.find);
         creation->request.find.name = creation->name;
         return "DescribeKey";
     }
-    if (creation->step == AGENT_KEY_READ) {
+    if (creation->step == AGENT_KEY_READ || creation->step == AGENT_KEY_COMPARE) {
+        (void)snprintf(creation->selected, sizeof(creation->selected), "%s@%" PRIu32,
+                       creation->name, key->generation);
         novakms__v1__get_public_key_request__init(&creation->request.read);
-        creation->request.read.name = creation->name;
+        creation->request.read.name =
+            creation->step == AGENT_KEY_READ ? creation->name : creation->selected;
         creation->request.read.version = 1;
         return "GetPublicKey";
     }
@@ -192,9 +230,16 @@ static void wake(struct agent_creation *creation) {
     }
 }
 
+static void review_cb(uv_timer_t *timer) {
+    agent_creation_resume(timer->data);
+}
+
 void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop) {
     (void)uv_timer_init(loop, &creation->timer);
     creation->timer.data = creation;
+    (void)uv_timer_init(loop, &creation->review_timer);
+    creation->review_timer.data = creation;
+    (void)uv_timer_start(&creation->review_timer, review_cb, REVIEW_MS, REVIEW_MS);
 }
 
 void agent_creation_resume(struct agent_creation *creation) {
@@ -209,7 +254,7 @@ void agent_creation_check(struct agent_creation *creation, const struct agent_ke
     wake(creation);
 }
 
-void agent_creation_note_missing(void *ctx, const struct client_raw *raw) {
+void agent_creation_note_refused(void *ctx, const struct client_raw *raw) {
     if (raw->service != &novakms__v1__key_service__descriptor) {
         return;
     }
@@ -233,4 +278,5 @@ void agent_creation_close(struct agent_creation *creation) {
         creation->call = NULL;
     }
     uv_close((uv_handle_t *)&creation->timer, NULL);
+    uv_close((uv_handle_t *)&creation->review_timer, NULL);
 }

@@ -13,11 +13,13 @@ struct agent_creation {
     void (*complete_cb)(void); /* Runs after agent_memory.has_keys is set. */
 
     uv_timer_t timer;                 /* Until the next call. */
+    uv_timer_t review_timer;          /* Checks all keys, to notice disabled versions. */
     struct agent_call *call;          /* NULL: none is in flight. */
     bool is_due[AGENT_KEY_COUNT_MAX]; /* The key is to be checked. */
     size_t key_idx;
-    enum { AGENT_KEY_FIND, AGENT_KEY_CREATE, AGENT_KEY_READ } step;
+    enum { AGENT_KEY_FIND, AGENT_KEY_CREATE, AGENT_KEY_READ, AGENT_KEY_COMPARE } step;
     char name[NAMED_KEY_NAME_BYTES_MAX + 1];
+    char selected[NAMED_KEY_NAME_BYTES_MAX + sizeof("@4294967295")];
     union {
         ProtobufCMessage base;
         Novakms__V1__DescribeKeyRequest find;
@@ -32,11 +34,13 @@ void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop);
 void agent_creation_resume(struct agent_creation *creation);
 /* Schedules a check of a key in the options' list. A key is checked at most once a second. */
 void agent_creation_check(struct agent_creation *creation, const struct agent_key *key);
-/* The upstream's not_found_cb, for the struct agent_creation in ctx. Checks the key that the request names. */
-void agent_creation_note_missing(void *ctx, const struct client_raw *raw);
+/* The upstream's key_refused_cb, for the struct agent_creation in ctx. Checks the key that the request names. */
+void agent_creation_note_refused(void *ctx, const struct client_raw *raw);
 /* Returns the pin of a key in the options' list, borrowed. NULL if version 1 was disabled, or if it is a rotated
  * cipher's and its generation is unknown. */
 const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
                                            const struct agent_key *key);
+/* Returns true if the pinned generation no longer gives the pinned public key, nor therefore its children. */
+bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key);
 /* Call it before closing the upstream. *creation must stay valid for one more loop iteration. */
 void agent_creation_close(struct agent_creation *creation);

@@ -219,7 +219,7 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
     a.upstream = (struct agent_upstream){ .options = o,
                                           .memory = memory,
                                           .serving_cb = create_keys,
-                                          .not_found_cb = agent_creation_note_missing,
+                                          .key_refused_cb = agent_creation_note_refused,
                                           .ctx = &a.creation };
     a.creation = (struct agent_creation){ .upstream = &a.upstream, .complete_cb = tell_parent };
     a.fetch = (struct agent_fetch){ .upstream = &a.upstream,

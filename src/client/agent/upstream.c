@@ -224,8 +224,9 @@ static void on_result(void *data, struct novakms_result *result) {
         if (outcome.answer == NULL) {
             read_failure(result, &outcome);
         }
-        if (result->code == NOVAKMS_NOT_FOUND && call->upstream->client != NULL) {
-            call->upstream->not_found_cb(call->upstream->ctx, &call->ask.raw);
+        if ((result->code == NOVAKMS_NOT_FOUND || result->code == NOVAKMS_FAILED_PRECONDITION) &&
+            call->upstream->client != NULL) {
+            call->upstream->key_refused_cb(call->upstream->ctx, &call->ask.raw);
         }
         call->ask.ended_cb(call->ask.ctx, &outcome);
     }

@@ -17,6 +17,10 @@
 struct agent_pin {
     struct agent_key key;
     atomic_bool is_set; /* key is valid, and never changes again. */
+    /* As of the last check: */
+    atomic_bool is_disabled; /* Version 1 may have leaked, so it must not be created again. */
+    atomic_bool
+        is_foreign; /* The generation gives another public key: the master secret is another. */
 };
 
 /* What survives a restart of the agent, in memory shared with the parent. Not secret. */
@@ -36,8 +40,8 @@ struct agent_upstream {
     const struct agent_options *options;
     struct agent_memory *memory;
     void (*serving_cb)(void *ctx); /* Called whenever keys become available. */
-    /* Called with each request that fails with NOT_FOUND, which it borrows. */
-    void (*not_found_cb)(void *ctx, const struct client_raw *raw);
+    /* Called with each request that fails with NOT_FOUND or FAILED_PRECONDITION, which it borrows. */
+    void (*key_refused_cb)(void *ctx, const struct client_raw *raw);
     void *ctx;
 
     struct novakms *client; /* NULL until it could be opened. */
