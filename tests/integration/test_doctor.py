@@ -20,7 +20,7 @@ import pytest
 from harness import BUILD, DEADLINE_S, ROOT, eventually
 import lifecycle_app as app
 import lifecycle_custodians as custodians
-from devnet_chain import ADMIN
+from devnet_chain import ADMIN, SAMPLE_APP_ID
 from lifecycle_history import deploy
 from lifecycle_net import SETTINGS, LightDevnet
 from lifecycle_site import Site, Version
@@ -61,7 +61,7 @@ class Operator:
         return json.loads((self.site.net.dir / "batch.json").read_text())["transactions"]
 
     @contextlib.contextmanager
-    def follow(self, line: str) -> Iterator[Iterator[str]]:
+    def follow(self, line: str, finishes: bool = True) -> Iterator[Iterator[str]]:
         """Yields the output. Each wait for a line has its own deadline."""
         def read() -> str:
             assert process.stdout is not None
@@ -75,7 +75,7 @@ class Operator:
         with subprocess.Popen(**self.shell(line), stdout=subprocess.PIPE) as process:
             try:
                 yield itertools.islice(iter(read, ""), 2000)
-                assert process.wait(DEADLINE_S) == 0
+                assert not finishes or process.wait(DEADLINE_S) == 0
             finally:
                 process.terminate()
 
@@ -128,6 +128,9 @@ def test_the_cluster_file_must_name_the_clusters_contracts(operator: Operator) -
         (net.dir / "other.cluster").write_text(re.sub(f"{name}=.*", f"{name}=0x{'12' * 20}", text))
         problem = operator.find("novakmsctl doctor --cluster other.cluster", "contract-mismatch")
         assert name in problem["detail"]
+    (net.dir / "other.cluster").write_text(re.sub("kms_app_id=.*", f"kms_app_id={SAMPLE_APP_ID}", text))
+    said = operator.type("env -u NOVAKMS_KMS_APP_ID novakmsctl recover --cluster other.cluster", 1)
+    assert "kms_app_id" in said and "--gone" not in said
 
 
 def test_an_unreadable_contract_is_not_healthy(operator: Operator) -> None:
@@ -181,6 +184,8 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
         assert operator.find("novakmsctl doctor", "awaiting-approval")["commands"][0]["needs_decision"]
         custodians.approve(site, new, shlex.split(line)[1:])
         read_until(out, "Deprecate version 1")
+        refused = site.ctl("rotate", "--request", "rotate.request", expect=(1,))
+        assert "next read of the chain" in refused.err and not (site.net.dir / "rotate.request").exists()
         operator.send(eventually("the batch", operator.batch))
         while old:
             ids = re.findall(r"\d+", read_until(out, rf"step: stop .*\b({'|'.join(old)})\b"))
@@ -259,10 +264,35 @@ def test_revoked_nodes_are_given_up_only_with_their_data_saved(operator: Operato
     problem = operator.find("novakmsctl doctor", "version-revoked")
     assert "Undo the revocation" in problem["transactions"][0]["purpose"]
     *saves, give_up = commands(problem)
+    files = [site.net.dir / f"{save.split()[2]}.unproven" for save in saves]
     for save in saves:
-        assert "last copy of some data" in operator.type(give_up, 1)
         operator.type(save)
-    assert len(operator.find(give_up, "stop")["transactions"]) == 3
+    assert "earlier incident" in operator.find(give_up, "save")["action"]
+    ids = [str(number) for number in problem["instances"]]
+    earlier = files[0].read_bytes()
+    other = earlier[:16] + bytes(range(32)) + earlier[48:]  # The header has the id, and then the hash.
+    with operator.follow(give_up + " --safe-file batch.json", finishes=False) as out:
+        def unsaved() -> list[str]:
+            return re.findall(r"\d+", read_until(out, "step: "))
+
+        assert unsaved() == ids
+        operator.type(saves[1])
+        assert unsaved() == [ids[0], ids[2]]
+        aside = site.net.dir / "aside"
+        foreign = other[:48] + bytes(32) + other[80:]
+        for bad in earlier, b"junk", other[:-1], foreign:
+            files[0].write_bytes(bad)
+            # The second file comes and goes, so that each round prints a step.
+            if files[1].exists():
+                files[1].rename(aside)
+            else:
+                aside.rename(files[1])
+            assert ids[0] in unsaved() and operator.batch() == []
+        files[0].unlink()
+        for save in saves[0], saves[2]:
+            operator.type(save)
+        read_until(out, "step: stop")
+        assert len(eventually("the batch", operator.batch)) == 3
     operator.send(problem["transactions"])  # Undoes the revocation instead.
     operator.find("novakmsctl doctor", "version-deprecated")
 

@@ -2,6 +2,8 @@
 """Nodes that have the data but cannot serve: docs/operators/runbooks/nodes-stranded.md."""
 from __future__ import annotations
 
+import json
+import subprocess
 import time
 
 import lifecycle_app as app
@@ -9,11 +11,12 @@ import lifecycle_backup as backup
 import lifecycle_custodians as custodians
 import lifecycle_doctor as doctor
 import lifecycle_upkeep as upkeep
+from devnet_chain import ADMIN
 from devnet_demo import note
 from lifecycle_losses import BRIEFLY, recover
-from lifecycle_model import Violation
+from lifecycle_model import Backup, Violation
 from lifecycle_observe import check_state
-from lifecycle_site import ANY, DEADLINE_S, DONE, PERMISSION, UNAVAILABLE, Site
+from lifecycle_site import ANY, DEADLINE_S, DONE, PERMISSION, UNAVAILABLE, Site, eventually
 from lifecycle_upgrade import enroll, retire, revoke
 
 WARNING_S = 2  # A node must call itself degraded for at least this long before it stops serving.
@@ -72,6 +75,29 @@ def chain_outage(site: Site) -> None:
     doctor.finish(site, problem.advises("run `(recover)`").groups())
 
 
+def save_while_watched(site: Site, procedure: list[str],
+                       step: doctor.Finding) -> tuple[list[Backup], list[dict[str, str]]]:
+    """Returns the files and the stops. `recover` accepts only files that are taken while it waits."""
+    batch, output = site.net.dir / "stops.json", site.net.dir / "give-up.log"
+    command = site.command([*procedure, "--safe-file", batch.name], None, is_advised=True)
+
+    def await_step(name: str) -> None:
+        eventually(lambda: site.model.require(
+            "doctor", f"step: {name}" in output.read_text(), f"{output} lacks the step {name}"))
+
+    with output.open("w") as log, subprocess.Popen(**command, stdout=log, stderr=log) as guide:
+        try:
+            await_step("save")
+            files = backup.save(site, step)
+            if files:
+                await_step("stop")
+        finally:
+            guide.terminate()
+    stops = json.loads(batch.read_text())["transactions"] if files else []
+    site.model.require("doctor", len(stops) == len(files), f"{len(files)} nodes are saved: {stops}")
+    return files, [{**stop, "from": ADMIN} for stop in stops]
+
+
 def strand(site: Site) -> None:
     model, old, stranded = site.model, site.version, site.nodes
     app.write(site)  # No backup has this write.
@@ -84,17 +110,20 @@ def strand(site: Site) -> None:
         cut_chain(site)
         site.net.way.prepare()
     problem = doctor.expect(site, "version-revoked" if is_revoked else "nodes-stranded", stranded)
-    files, procedure = backup.save(site, problem), problem.command("recover")
+    procedure = problem.command("recover")
+    step = doctor.expect(site, "save", stranded, procedure)
+    files, stops = save_while_watched(site, procedure, step)
     proven = [found for found in model.backups if found.is_proven][-1]
     if not files or proven.restore_count == model.restore_count:
         backup.put_back(site, proven)
     if not files:
         files = [proven]
-        procedure = doctor.expect(site, "refused", stranded, procedure).command("recover")
+        procedure = step.command("recover")
+        stops = doctor.expect(site, "stop", stranded, procedure).said["transactions"]
     if not is_revoked:
         said = custodians.give(site, *min(site.shares[model.generation].items()), expect=ANY)
         model.require("stranded", said.status != DONE, f"no node serves, but give says {said.out}")
-    doctor.expect(site, "stop", stranded, procedure).send()
+    doctor.Finding(site, {"transactions": stops}, stranded).send()
     count = doctor.expect(site, "no-node-responds", procedure=procedure).advises(
         r"deploy (\d+) instances of an ENROLLED version that the custodians accept")[1]
     site.version, site.nodes = enroll(site), []

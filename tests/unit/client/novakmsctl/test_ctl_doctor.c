@@ -108,6 +108,8 @@ CHANGE(missing, n->missing_generation = 1)
 CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0; ctl_note_generations(&survey, no_views))
 CHANGE(no_contract, survey.has_contract = false)
 CHANGE(wrong_file, survey.wrong_entry = "kms_generations")
+CHANGE(wrong_app, no_contract(n); survey.wrong_entry = "kms_registry")
+CHANGE(misfit, n->given_count = 2)
 CHANGE(unproven, n->verdicts[TOPIC_ATTESTATION_MISSING] = CTL_FAILS)
 CHANGE(no_lag, n->verdicts[TOPIC_LAG] = CTL_NOT_REPORTED)
 CHANGE(stripped, n->traits &= ~(unsigned)REPORTS_BACKUPS; n->verdicts[TOPIC_NO_PAGES] = CTL_FAILS)
@@ -184,15 +186,18 @@ static struct row {
     { RECOVER, "RE", "1O 2H 2H", NULL, "no-node-serves recovery" },
     { RECOVER, "RE", "1O 2H 2H", disowned, "awaiting-restore restore" },
     { RECOVER, "E", "1W 1H 1H", NULL, "node-out-of-service recovery" },
+    { RECOVER, "E", "1g 1C 1C 1C", misfit, "awaiting-shares recovery recovery" },
+    { RECOVER, "E", "1g", wrong_app, "contract-mismatch" },
+    { DOCTOR, "E", "1", wrong_app, "contract-mismatch" },
     /* Stranded nodes, and two clusters. */
     { RECOVER, "E", "1S 1C 1C 1C", NULL, "nodes-stranded backup --give-up" },
     { RECOVER, "RE", "1S 2C", NULL, "version-revoked backup --give-up deprecate:1" },
     { RECOVER, "RE", "1S 2H", NULL, "version-revoked backup --give-up" },
     { RECOVER, "RE", "1S 2", NULL, "version-revoked backup --give-up" },
-    { RECOVER, "R", "1Sus 1Su", NULL, "refused backup --ignore" },
+    { RECOVER, "R", "1Sus 1Su", NULL, "save backup --ignore" },
     { RECOVER, "R", "1Sus 1Su", lossy, "stop stop:1 stop:2" },
     { RECOVER, "R", "1Sus 1Su", lossy_one_share, "refused backup" },
-    { RECOVER, "DE", "1Xu 2W 2W", lossy, "refused backup" },
+    { RECOVER, "DE", "1Xu 2W 2W", lossy, "save backup" },
     { RECOVER, "R", "1Sus 1Sus", NULL, "stop stop:1 stop:2" },
     { RECOVER, "R", "1Sus 1Sus", one_share, "refused" },
     { RECOVER, "R", "1Sus 1Sus", no_custodians, "refused" },
@@ -202,13 +207,13 @@ static struct row {
     { RECOVER, "E", "1Wus 1Wus 1W", NULL, "refused" },
     { RECOVER, "E", "1Wus 1Wus 1Wus", NULL, "refused" },
     { RECOVER, "E", "1Wus 1Wus 1Xm", NULL, "refused" },
-    { RECOVER, "DE", "1Xu 2W 2W", NULL, "refused backup" },
+    { RECOVER, "DE", "1Xu 2W 2W", NULL, "save backup" },
     { RECOVER, "DE", "1Xus 1Xus 2W 2W", NULL, "stop stop:1 stop:2" },
 
     { TO_2, "E", "1W 1W 1W", NULL, "enroll" },
     { TO_2, "EE", "1W 1W 1W", old_backup, "backup-old backup" },
     { TO_2, "EE", "1W 1W 1W", accepted, "deploy anchor" },
-    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate" },
+    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate rotate" },
     { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve" },
     { TO_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { TO_2, "EE", "1W 1W 1W 2W", NULL, "deploy" },
@@ -229,9 +234,9 @@ static struct row {
     { TO_2, "EE", "1 2W 2W 2W", NULL, "instance-unreachable --gone" },
     { TO_2, "EE", "1O 2W 2W 2W", NULL, "wait" },
     { TO_2, "EE", "1S 2W 2W 2W", NULL, "wait backup --give-up" },
-    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor recovery --revoke" },
-    { TO_2, "EE", "2W 2W 2W", same_code, "revoke recovery revoke:1" },
-    { TO_2, "EEE", "2W 2W 2W", revoking, "revoke recovery anchor revoke:1" },
+    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor anchor recovery --revoke" },
+    { TO_2, "EE", "2W 2W 2W", same_code, "revoke anchor recovery revoke:1" },
+    { TO_2, "EEE", "2W 2W 2W", revoking, "revoke anchor recovery anchor revoke:1" },
     { TO_2, "RE", "2W 2W 2W", NULL, "done doctor" },
     /* What is not verified is not done. */
     { DOCTOR, "E", "1W 1W 1W", no_contract, "contract-mismatch" },
@@ -253,17 +258,17 @@ static struct row {
     /* A rollback. */
     { TO_1, "EE", "1W 1W 1W 2J 2W", NULL, "stop stop:4 stop:5" },
     { TO_1, "EE", "1W 1W 1W", revoking, "done doctor --revoke-newer" },
-    { TO_1, "ED", "1W 1W 1W", revoking, "revoke recovery anchor revoke:2" },
-    { TO_1, "EE", "1W 1W 1W", unwanted, "revoke recovery anchor revoke:2" },
+    { TO_1, "ED", "1W 1W 1W", revoking, "revoke anchor recovery anchor revoke:2" },
+    { TO_1, "EE", "1W 1W 1W", unwanted, "revoke anchor recovery anchor revoke:2" },
     { TO_1, "RE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "1W 1W 1W", NULL, "refused" },
     /* A vulnerable version. */
     { FIX_2, "RE", "1S 2C", NULL, "version-revoked backup --give-up" },
     { FIX_2, "EE", "1W 1W 1W 2J", NULL, "join" },
-    { FIX_2, "EERE", "1W 1W 1W 2W", NULL, "deprecate anchor deprecate:1" },
+    { FIX_2, "EERE", "1W 1W 1W 2W", NULL, "deprecate anchor anchor deprecate:1" },
     { FIX_2, "DE", "1W 2W 2W 2W", NULL, "stop stop:1" },
-    { FIX_2, "DE", "2W 2W 2W", NULL, "revoke recovery anchor revoke:1" },
+    { FIX_2, "DE", "2W 2W 2W", NULL, "revoke anchor recovery anchor revoke:1" },
     { FIX_2, "RE", "2W 2W 2W", NULL, "done rotate" },
 };
 /* clang-format on */
@@ -280,8 +285,11 @@ static void describe_step(char found[static CTL_LINE_BYTES]) {
         const bool accepts_code =
             strstr(words, "approve") == words || strstr(words, "anchor add") == words;
         assert_int_equal(strstr(words, "\"$MEASUREMENT\"") != NULL, accepts_code);
-        assert_int_equal(step->lines[i].needs_decision,
-                         accepts_code || words[0] == '-' || strstr(words, "restore") == words);
+        assert_int_equal(step->lines[i].needs_decision, accepts_code || words[0] == '-' ||
+                                                            strstr(words, "restore") == words ||
+                                                            strcmp(words, "rotate --abandon") == 0);
+        assert_true(strstr(words, "anchor remove") == NULL ||
+                    strstr(step->lines[0].words, "anchor add") != NULL);
         ctl_append(found, CTL_LINE_BYTES, " %.*s", (int)strcspn(words, " "), words);
     }
     for (size_t i = 0; i < step->change_count; i++) {
@@ -398,7 +406,7 @@ static void test_the_file_of_a_working_node_expires_during_a_run(void **state) {
     assert_true(ctl_save_is_recent(&survey, &survey.at[0], NOW_S - 3600, NOW_S - 9000));
     assert_false(ctl_save_is_recent(&survey, &survey.at[0], NOW_S - 3601, NOW_S - 9000));
     assert_true(ctl_save_is_recent(&survey, &survey.at[1], NOW_S - 9000, NOW_S - 9000));
-    assert_false(ctl_save_is_recent(&survey, &survey.at[1], NOW_S - 3601, NOW_S));
+    assert_false(ctl_save_is_recent(&survey, &survey.at[1], NOW_S - 1, NOW_S));
 }
 
 struct generations {

@@ -27,6 +27,9 @@ static enum ctl_exit print_permission(const struct ctl_options *o, const struct 
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, line, CTL_FORMAT_RAW);
     }
+    if (code == CTL_DONE && !o->json && o->out != NULL && o->submitted != NULL) {
+        ctl_warn("the permission is written to %s.", o->out);
+    }
     if (code != CTL_DONE || !o->json) {
         return code;
     }

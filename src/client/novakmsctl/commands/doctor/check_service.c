@@ -63,11 +63,42 @@ static void advise_give(struct ctl_item *item) {
 
 /* ---- What the operator has declared ---- */
 
+static void advise_on_files(struct ctl_item *item, const struct ctl_survey *s) {
+    if (ctl_select(s, IS_GIVEN_UP | IS_WORKING, 0).count > 0) {
+        ctl_item_advise(item, "A node that still serves accepts writes that its file lacks: move "
+                              "its clients away, and save its data again after the stop.");
+    }
+    if (s->has_saved_files) {
+        ctl_item_advise(item, "Before the stop, move away any file node-*.unproven of an earlier "
+                              "incident, because a restore includes them all.");
+    }
+}
+
+static void report_unsaved(const struct ctl_survey *s, struct ctl_report *r,
+                           const struct ctl_set *given_up) {
+    const struct ctl_set unsaved = ctl_select(s, IS_GIVEN_UP | HAS_SECRET, IS_SAVED);
+    struct ctl_item *item = ctl_report_add(r, TOPIC_SAVE, &unsaved,
+                                           "These instances may have the last copy of some data.");
+    ctl_item_advise(
+        item, "Save their data in this directory while this command waits (without --once or "
+              "--json). An earlier file does not count, because the node may have served since.");
+    advise_on_files(item, s);
+    ctl_item_save(item, s, &unsaved);
+    if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
+        !s->ignores[TOPIC_UNSAVED]) {
+        ctl_item_advise(
+            item, "Stranded nodes of 0.2.0 and older cannot save their data. Only if saving fails "
+                  "and they cannot return, accept the loss of all writes since the last backup.");
+        ctl_item_again(item, s, "ignore unsaved-data --give-up", given_up);
+        item->needs_decision = false; /* The run must stay to see the files appear. */
+    }
+}
+
 bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set running = ctl_select(s, IS_GONE | IS_RUNNING, 0);
     const struct ctl_set heard = ctl_select(s, IS_GONE | IS_HEARD, 0);
     const struct ctl_set given_up = ctl_select(s, IS_GIVEN_UP, 0);
-    const char *obstacle = ctl_stop_obstacle(s, &given_up);
+    const char *obstacle = ctl_give_up_obstacle(s, &given_up);
     if (running.count > 0) {
         ctl_item_advise(
             ctl_report_add(r, TOPIC_REFUSED, &running, "--gone names instances that respond."),
@@ -86,14 +117,8 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
                         "Leave them running. Their data must be saved in this directory, and their "
                         "secret must be on another node or with a threshold of custodians.");
         ctl_item_save(item, s, &unsaved);
-        if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
-            !s->ignores[TOPIC_UNSAVED]) {
-            ctl_item_advise(
-                item,
-                "Stranded nodes of 0.2.0 and older cannot save their data. Only if saving fails "
-                "and they cannot return, accept the loss of all writes since the last backup.");
-            ctl_item_again(item, s, "ignore unsaved-data --give-up", &given_up);
-        }
+    } else if (given_up.count > 0 && ctl_stop_obstacle(s, &given_up) != NULL) {
+        report_unsaved(s, r, &given_up);
     } else if (given_up.count > 0) {
         struct ctl_item *item =
             ctl_report_add(r, TOPIC_STOP, &given_up, "These instances are given up.");
@@ -101,6 +126,7 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
             item,
             "Ask the custodians to confirm that they have their shares. Then stop the instances on "
             "chain. Leave their enclaves running until other nodes serve the data.");
+        advise_on_files(item, s);
         (void)ctl_offer_stops(item, s, &given_up);
     }
     return running.count + heard.count + given_up.count > 0;
@@ -172,7 +198,7 @@ static void report_restore(const struct ctl_survey *s, struct ctl_report *r,
         ctl_item_advise(
             item, "KMSRegistry's owner restores the newest backup, and checks its date before "
                   "signing. Only if there is no backup at all, use `recovery resume`.");
-        if (s->has_saved_files) {
+        if (s->has_saved_files && !s->is_giving_up) {
             ctl_item_advise(item,
                             "First move away any file node-*.unproven of an earlier incident.");
         }
@@ -189,11 +215,20 @@ static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint
         collector =
             waiting.has[i] && s->at[i].given_count > collector->given_count ? &s->at[i] : collector;
     }
+    const bool is_mismatch =
+        collector->given_count > 0 && collector->given_count >= collector->threshold;
     struct ctl_item *item =
-        ctl_report_add(r, TOPIC_SECRET_LOST, &waiting,
-                       "No responding node has the master secret. %" PRIu32 " of %" PRIu32
-                       " shares are submitted. Awaited: %s.",
-                       collector->given_count, collector->threshold, collector->awaited);
+        ctl_report_add(r, TOPIC_SECRET_LOST, &waiting, "No responding node has the master secret.");
+    if (is_mismatch) {
+        ctl_append(item->detail, sizeof(item->detail),
+                   " The %" PRIu32 " submitted shares do not fit together: at least one is of "
+                   "another generation, or wrong.",
+                   collector->given_count);
+    } else {
+        ctl_append(item->detail, sizeof(item->detail),
+                   " %" PRIu32 " of %" PRIu32 " shares are submitted. Awaited: %s.",
+                   collector->given_count, collector->threshold, collector->awaited);
+    }
     if (ask_about_silent(item, s)) {
         return;
     }
@@ -209,6 +244,11 @@ static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint
         ctl_of_version(s, version_id, IS_GONE).count < ctl_select(s, IS_GONE, 0).count;
     if (is_other_code && ctl_instance_is(collector, REQUIRES_APPROVAL, 0) && stop_gone(item, s)) {
         return;
+    }
+    if (is_mismatch) {
+        ctl_item_advise(item, "All custodians, including those who have submitted, check that they "
+                              "have the newest generation.");
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery check shares --identity key.txt");
     }
     advise_give(item);
     ctl_item_advise(item, "Their anchors must accept version %" PRIu64 ".", version_id);
@@ -308,6 +348,21 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
     return true;
 }
 
+bool ctl_check_app(const struct ctl_survey *s, struct ctl_report *r) {
+    if (s->wrong_entry == NULL || (s->has_contract && !s->is_contract_foreign) ||
+        ctl_select(s, HAS_SECRET, 0).count > 0 || s->ignores[TOPIC_CONTRACT]) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(
+        r, TOPIC_CONTRACT, NULL,
+        "The app that kms_app_id names does not use the cluster file's %s.", s->wrong_entry);
+    ctl_item_advise(item, "Stop no instance: they may belong to another application. Compare "
+                          "kms_app_id with KMSRegistry's kmsAppId(). If it is right, correct the "
+                          "app's dappContract, or go on with --ignore contract-mismatch.");
+    item->needs_decision = true;
+    return true;
+}
+
 bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
     if (!s->is_app_active) {
         struct ctl_item *item = ctl_report_add(r, TOPIC_APP_INACTIVE, NULL,
@@ -391,7 +446,7 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
 }
 
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
-    if (ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+    if (ctl_check_app(s, r) || ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
         return;
     }
     ctl_check_members(s, r);

@@ -94,6 +94,10 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     } else if (topic == TOPIC_CHAIN_STALE) {
         ctl_item_backup(item);
     }
+    if (topic == TOPIC_ROTATION) {
+        ctl_item_command(item, CTL_BY_OWNER, "rotate --abandon");
+        (void)ctl_item_mark_decision(item);
+    }
     return true;
 }
 
@@ -348,6 +352,9 @@ static void list_unchecked(const struct ctl_survey *s, struct ctl_report *r) {
 
 void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
     uint64_t newest_id = 0;
+    if (ctl_check_app(s, r)) {
+        return;
+    }
     for (size_t i = 0; i < s->count; i++) {
         if (ctl_instance_is(&s->at[i], IS_WORKING, 0) && s->at[i].version_id > newest_id) {
             newest_id = s->at[i].version_id;

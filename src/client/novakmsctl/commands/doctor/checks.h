@@ -14,6 +14,8 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
 
 /* ---- Whether the cluster serves (check_service.c) ---- */
 
+/* Reports a cluster file whose app is not the KMS, which makes all other checks misleading. */
+bool ctl_check_app(const struct ctl_survey *s, struct ctl_report *r);
 /* Acts on --give-up, and refuses a --gone that is evidently wrong. */
 bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r);
 /* Finds the most urgent reason for which calls fail, or are about to. */

@@ -2,17 +2,16 @@
 /* Runs doctor once, and follows an upgrade or a recovery from step to step (doctor.h). */
 #include "novakmsctl/commands/doctor/doctor.h"
 
-#include <glob.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/text.h"
 #include "novakmsctl/commands/doctor/checks.h"
 #include "novakmsctl/commands/doctor/observe.h"
+#include "novakmsctl/commands/doctor/saved.h"
 #include "novakmsctl/commands/doctor/show.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
@@ -28,7 +27,7 @@
 struct run {
     const struct ctl_options *o;
     struct ctl_nodes *nodes;
-    uint64_t started_unix_s;
+    struct ctl_saved saved;
     struct ctl_survey survey;
     struct ctl_report report;
     struct ctl_item shown; /* The last step that was printed. */
@@ -67,25 +66,10 @@ static bool has_change(const struct ctl_item *item, struct ctl_change change) {
 static void declare(const struct run *run, struct ctl_instance *node) {
     const struct ctl_change stop = { CTL_STOP_INSTANCE, node->id };
     char id[24] = "";
-    char path[48] = "";
-    struct stat file;
     ctl_append(id, sizeof(id), "%" PRIu64, node->id);
-    ctl_append(path, sizeof(path), "node-%s.unproven", id);
     node->traits |= is_listed(run->o->doctor.gone, id) ? IS_GONE : 0U;
     node->traits |= is_listed(run->o->doctor.give_up, id) ? IS_GIVEN_UP : 0U;
     node->traits |= run->is_shutdown && has_change(&run->shown, stop) ? IS_LEAVING : 0U;
-    if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 && file.st_mtime > 0 &&
-        ctl_save_is_recent(&run->survey, node, (uint64_t)file.st_mtime, run->started_unix_s)) {
-        node->traits |= IS_SAVED;
-    }
-}
-
-static bool has_saved_files(void) {
-    glob_t found = { 0 };
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the expansion of ~ is unsafe. */
-    const bool has_any = glob("node-*.unproven", 0, NULL, &found) == 0;
-    globfree(&found);
-    return has_any;
 }
 
 /* ---- One look at the cluster ---- */
@@ -97,17 +81,21 @@ static RC examine(struct run *run, struct status *why) {
     s->is_code_pinned = ctl_trust_is_chosen(o->trust);
     s->is_vulnerable = o->doctor.is_vulnerable;
     s->node_count = (unsigned)o->doctor.node_count;
-    s->has_saved_files = has_saved_files();
+    s->is_giving_up = o->doctor.give_up[0] != NULL;
     for (size_t i = 0; i < TOPIC_COUNT; i++) {
         s->ignores[i] = is_listed(o->doctor.ignore, ctl_topics[i].id);
     }
     *why = (struct status){ 0 };
     const struct rc rc = ctl_observe(o, run->nodes, s, why);
     status_complete(why, rc);
-    TRY(rc);
+    if (rc.err != E_OK) {
+        memset(&run->saved, 0, sizeof(run->saved));
+        return rc;
+    }
     for (size_t i = 0; i < s->count; i++) {
         declare(run, &s->at[i]);
     }
+    ctl_saved_note(&run->saved, run->nodes, s);
     s->wants_revocation = o->doctor.revoke || o->doctor.revoke_newer[0] != NULL;
     for (size_t i = 1; i <= s->version_count; i++) {
         char id[24] = "";
@@ -248,7 +236,6 @@ enum ctl_exit ctl_doctor(const struct ctl_options *o, struct ctl_nodes *nodes) {
     }
     run->o = o;
     run->nodes = nodes;
-    run->started_unix_s = clock_unix_ms() / 1000;
     if (o->where.attestation_root != NULL) {
         ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
     }

@@ -21,14 +21,14 @@ struct ctl_set ctl_unsettled(const struct ctl_survey *s) {
 }
 
 /* `keepers` are the trusted, working nodes that stay. */
-static const char *copy_obstacle(const struct ctl_survey *s, size_t idx,
+static const char *copy_obstacle(const struct ctl_survey *s, size_t idx, bool assumes_saved,
                                  const struct ctl_set *keepers) {
     const struct ctl_instance *node = &s->at[idx];
     const bool is_given_up = ctl_instance_is(node, IS_GIVEN_UP, 0);
     bool has_secret = is_given_up && !node->has_side_generation && node->threshold > 0 &&
                       node->fetched_count >= node->threshold;
     bool has_data =
-        ctl_instance_is(node, IS_GIVEN_UP | IS_SAVED, 0) ||
+        (is_given_up && (assumes_saved || ctl_instance_is(node, IS_SAVED, 0))) ||
         (ctl_instance_is(node, IS_GIVEN_UP | IS_STRANDED, 0) && s->ignores[TOPIC_UNSAVED]);
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *keeper = &s->at[i];
@@ -91,7 +91,8 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
                : "the nodes that stay have no majority";
 }
 
-static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set) {
+static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
+                               bool assumes_saved) {
     const struct ctl_instance *node = &s->at[idx];
     const struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
     if (ctl_instance_is(node, IS_GONE, IS_RUNNING | IS_HEARD)) {
@@ -117,20 +118,30 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
         return "that could cost the last copy of a former master secret (--ignore former-secret "
                "accepts that)";
     }
-    const char *obstacle =
-        ctl_instance_is(node, HAS_SECRET, 0) ? copy_obstacle(s, idx, &keepers) : NULL;
+    const char *obstacle = ctl_instance_is(node, HAS_SECRET, 0)
+                               ? copy_obstacle(s, idx, assumes_saved, &keepers)
+                               : NULL;
     return obstacle == NULL && ctl_instance_is(node, IS_WORKING, 0)
                ? majority_obstacle(s, idx, set, &keepers)
                : obstacle;
 }
 
-const char *ctl_stop_obstacle(const struct ctl_survey *s, const struct ctl_set *set) {
+static const char *first_obstacle(const struct ctl_survey *s, const struct ctl_set *set,
+                                  bool assumes_saved) {
     const char *obstacle =
         ctl_failing(s, TOPIC_TAKEOVER).count > 0 ? "a takeover is under way" : NULL;
     for (size_t i = 0; i < s->count && obstacle == NULL; i++) {
-        obstacle = set->has[i] ? obstacle_of(s, i, set) : NULL;
+        obstacle = set->has[i] ? obstacle_of(s, i, set, assumes_saved) : NULL;
     }
     return obstacle;
+}
+
+const char *ctl_stop_obstacle(const struct ctl_survey *s, const struct ctl_set *set) {
+    return first_obstacle(s, set, false);
+}
+
+const char *ctl_give_up_obstacle(const struct ctl_survey *s, const struct ctl_set *set) {
+    return first_obstacle(s, set, true);
 }
 
 static void add(struct ctl_item *item, struct ctl_change change) {

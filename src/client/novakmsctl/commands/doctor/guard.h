@@ -7,6 +7,8 @@
 
 /* Returns NULL if all these instances may be stopped on chain at once, or else a static clause that says why not. */
 const char *ctl_stop_obstacle(const struct ctl_survey *s, const struct ctl_set *set);
+/* The same, but assumes that the data of the instances that are given up has been saved. */
+const char *ctl_give_up_obstacle(const struct ctl_survey *s, const struct ctl_set *set);
 /* Adds the stops to the item, unless there is an obstacle, which it returns. */
 const char *ctl_offer_stops(struct ctl_item *item, const struct ctl_survey *s,
                             const struct ctl_set *set);

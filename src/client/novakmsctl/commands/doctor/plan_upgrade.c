@@ -55,13 +55,21 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
         p->r->count--;
         return NULL;
     }
-    for (size_t i = 0; i < item->change_count && i + 1 < CTL_LINE_COUNT_MAX; i++) {
+    return item;
+}
+
+/* A custodian who has not approved the new code lacks it, and would be left with an empty anchor. */
+static void update_anchors(const struct plan *p, struct ctl_item *item, bool fetches) {
+    ctl_item_accept_code(item, "anchor add", "");
+    if (fetches) {
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+    }
+    for (size_t i = 0; i < item->change_count && item->line_count < CTL_LINE_COUNT_MAX; i++) {
         const char *measurement = p->s->versions[item->changes[i].id].measurement;
         if (!is_code_kept(p, measurement)) {
             ctl_item_command(item, CTL_BY_CUSTODIAN, "anchor remove %s", measurement);
         }
     }
-    return item;
 }
 
 static bool deprecate(const struct plan *p) {
@@ -73,6 +81,7 @@ static bool deprecate(const struct plan *p) {
                         "Deprecate the other versions, so that no further instance of them gets "
                         "the secret. Each custodian removes them from their anchor, and withdraws "
                         "any approval of them. Meanwhile, deploy the remaining new instances.");
+        update_anchors(p, item, false);
     }
     return item != NULL;
 }
@@ -204,11 +213,7 @@ static bool revoke_others(const struct plan *p) {
                     "it would strand every node. Each custodian fetches their share again, "
                     "and removes the other code from their anchor when it is revoked, if they had "
                     "accepted it.");
-    ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
-    /* The fetch comes first, because it makes an approved measurement a permanent entry of the anchor. */
-    const struct ctl_line first = item->lines[0];
-    item->lines[0] = item->lines[item->line_count - 1];
-    item->lines[item->line_count - 1] = first;
+    update_anchors(p, item, true);
     return true;
 }
 
@@ -224,7 +229,7 @@ static void advise_revocation(const struct plan *p, struct ctl_item *item) {
                         "Revoke the old versions once this one has proved itself: it has run "
                         "under load, `backup --check` passes, and a node has joined since "
                         "the last old one stopped. Each custodian fetches their share again now.");
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+        update_anchors(p, item, true);
         ctl_item_command(item, CTL_BY_OPERATOR, "--revoke");
         ctl_item_mark_decision(item)->kind = CTL_LINE_AGAIN;
     }
@@ -271,7 +276,7 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
                             .old = ctl_set_without(ctl_select(s, 0, 0),
                                                    ctl_of_version(s, version_id, 0)),
                             .upgraded = ctl_of_version(s, version_id, IS_WORKING) };
-    if (ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+    if (ctl_check_app(s, r) || ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
         return;
     }
     if (version_id > s->version_count) {

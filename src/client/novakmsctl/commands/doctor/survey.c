@@ -2,7 +2,7 @@
 /* Queries over a survey (survey.h). */
 #include "novakmsctl/commands/doctor/survey.h"
 
-/* An older node-ID.unproven may be from an earlier incident. */
+/* For the file of a node that still accepts writes. */
 #define SAVED_AGE_S_MAX 3600u
 
 void ctl_set_add(struct ctl_set *set, size_t idx) {
@@ -39,10 +39,9 @@ bool ctl_instance_is_disowned(const struct ctl_instance *instance) {
 }
 
 bool ctl_save_is_recent(const struct ctl_survey *s, const struct ctl_instance *instance,
-                        uint64_t saved_unix_s, uint64_t started_unix_s) {
-    /* Only a working node accepts writes while the run waits. */
-    return saved_unix_s + SAVED_AGE_S_MAX >=
-           (ctl_instance_is(instance, IS_WORKING, 0) ? s->now_unix_s : started_unix_s);
+                        uint64_t saved_unix_s, uint64_t since_unix_s) {
+    return saved_unix_s >= since_unix_s && (!ctl_instance_is(instance, IS_WORKING, 0) ||
+                                            saved_unix_s + SAVED_AGE_S_MAX >= s->now_unix_s);
 }
 
 struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none) {

@@ -36,7 +36,7 @@ enum {
     REPORTS_BACKUPS = 1 << 15, /* Its release has the backup metrics. */
     IS_GONE = 1 << 16,         /* --gone */
     IS_GIVEN_UP = 1 << 17,     /* --give-up */
-    IS_SAVED = 1 << 18,        /* A recent file node-ID.unproven exists. */
+    IS_SAVED = 1 << 18,        /* node-ID.unproven has its data (saved.h). */
     IS_LEAVING = 1 << 19,      /* The current step tells the operator to shut it down. */
 };
 
@@ -112,6 +112,7 @@ struct ctl_survey {
     bool is_vulnerable;      /* --vulnerable */
     const char *wrong_entry; /* Of the cluster file: the chain or a node contradicts it. Or NULL. */
     bool wants_revocation;   /* --revoke or --revoke-newer */
+    bool is_giving_up;       /* --give-up */
     bool has_saved_files;    /* Some file node-*.unproven exists. */
     bool ignores[TOPIC_COUNT];
     unsigned node_count; /* --nodes; 0 if it is not given. */
@@ -121,9 +122,9 @@ struct ctl_survey {
 bool ctl_instance_is(const struct ctl_instance *instance, unsigned all, unsigned none);
 /* Returns true if the instance runs code that the operator rejects, and they go on without it (--ignore). */
 bool ctl_instance_is_disowned(const struct ctl_instance *instance);
-/* Returns true if a file of this date counts as the instance's data, in a run that started at started_unix_s. */
+/* Returns true if a file of this date can count for an instance that has been watched from since_unix_s. */
 bool ctl_save_is_recent(const struct ctl_survey *s, const struct ctl_instance *instance,
-                        uint64_t saved_unix_s, uint64_t started_unix_s);
+                        uint64_t saved_unix_s, uint64_t since_unix_s);
 /* Returns the instances for which ctl_instance_is holds. */
 struct ctl_set ctl_select(const struct ctl_survey *s, unsigned all, unsigned none);
 /* Returns the instances that have failed a check. */

@@ -94,6 +94,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(DEPLOY, "deploy", PROCEDURE, "upgrade", "") \
     X(JOIN, "join", PROCEDURE, "upgrade", "") \
     X(DEPRECATE, "deprecate", PROCEDURE, "runbooks/vulnerable-version", "No version becomes ENROLLED again.") \
+    X(SAVE, "save", PROCEDURE, "runbooks/nodes-stranded", "") \
     X(STOP, "stop", PROCEDURE, "cluster", "A stop on chain cannot be undone.") \
     X(REVOKE, "revoke", PROCEDURE, "upgrade", "After the revocation, a rollback needs a rebuild.") \
     X(WAIT, "wait", PROCEDURE, "cluster", "") \

@@ -34,7 +34,8 @@ static const struct ctl_option_use recovery_check_options[] = {
 static const char *check_folder_options(const struct ctl_options *o) {
     char path[PATH_MAX];
     if (!ctl_share_is_folder(ctl_path(o->operands[0], path))) {
-        return "DIR is not a directory: name the folder that recovery fetch has written to.";
+        return "recovery check needs a directory: name the folder that recovery fetch has written "
+               "to.";
     }
     return o->where.rpc_url != NULL ? NULL
                                     : "recovery check reads the chain: give --cluster FILE, or "

@@ -198,7 +198,10 @@ static bool refuse_dead_end(const struct run *run) {
                      "docs/operators/runbooks/generations.md.",
                      state->generation);
     } else if (state->step == CTL_STEP_BLOCKED && (run->o->json || run->followed.number == 0)) {
-        ctl_complain("the cluster cannot rotate now: %s", state->obstacle);
+        ctl_complain("the cluster cannot rotate now: %s%s", state->obstacle,
+                     strstr(state->obstacle, "revoke") == NULL
+                         ? ""
+                         : ". Nodes notice a revocation only after their next read of the chain.");
     } else if (state->step == CTL_STEP_IDLE) {
         ctl_complain("generation %" PRIu32
                      " is no longer pending: it was abandoned, or the nodes that "
@@ -261,6 +264,15 @@ static enum ctl_exit rotate(struct run *run) {
         }
         code = survey(run);
     } else if (o->show_text || o->request != NULL) {
+        if (refuse_dead_end(run)) {
+            return CTL_OTHER;
+        }
+        if (o->request != NULL) {
+            ctl_complain("%s is not written: a rotation is under way, and only its start needs a "
+                         "signature. Continue without --request.",
+                         o->request);
+            return CTL_OTHER;
+        }
         ctl_warn("there is nothing to sign: only the start of a rotation needs a signature.");
         return show_status(run);
     }
