@@ -27,6 +27,8 @@ from lifecycle_site import Site, Version
 from lifecycle_upgrade import enroll
 from test_cli import USAGE, run
 
+DOCTOR = "novakmsctl doctor --ignore memory-low"  # That check measures this machine.
+
 
 @dataclasses.dataclass
 class Operator:
@@ -80,7 +82,7 @@ class Operator:
                 process.terminate()
 
     def await_health(self) -> None:
-        eventually("no problem", lambda: "No problem" in self.type("novakmsctl doctor", None), every_s=1)
+        eventually("no problem", lambda: "No problem" in self.type(DOCTOR, None), every_s=1)
 
 
 def read_until(lines: Iterator[str], pattern: str) -> str:
@@ -100,7 +102,7 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
     net = LightDevnet(str(tmp_path_factory.mktemp("doctor")))
     try:
         made = Operator(Site(net, Version(1, str(BUILD), (1, 2, 3), True), 3, str(BUILD)))
-        deploy(made.site, SETTINGS)
+        deploy(made.site, {**SETTINGS, "REGISTRY_CACHE_TTL_SECONDS": "60"})  # A stall is no outage.
         wallet = re.findall("0x[0-9a-fA-F]{40}", made.type("novakmsctl identity show backup.key"))[0]
         made.site.ctl("permit", wallet, "--ttl", "1d", "--out", "permission", who=made.site.owner)
         yield made
@@ -111,7 +113,7 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
 
 def test_a_healthy_cluster_has_only_advice(operator: Operator) -> None:
     operator.await_health()
-    said = json.loads(operator.type("novakmsctl doctor --json"))
+    said = json.loads(operator.type(DOCTOR + " --json"))
     assert {item["id"] for item in said["advice"]} == {"tee-key-optional", "owner-is-key"}
     assert "checklist" in [item["id"] for item in said["not_checked"]]
     operator.type("novakmsctl doctor --nodes 4", 1)
@@ -228,7 +230,7 @@ def test_transactions_that_are_no_longer_safe_are_withdrawn(operator: Operator) 
         stop(leaver)
         site.start(1)
         read_until(out, f"Revoke version {spare.number}")
-        operator.send(operator.batch())
+        operator.send(eventually("the batch", operator.batch))
         read_until(out, "step: done")
     site.await_voters()
 
