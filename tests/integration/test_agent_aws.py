@@ -347,8 +347,12 @@ def test_lost_keys_are_created_again_as_they_were(make_node: Any) -> None:
             run("--dev-dir", node.dir, "rotate", "--yes")
         eventually("the node responds", lambda: port.post("DescribeKey", {"KeyId": "leaked"})[0] == 400)
         agent.logged("--key leaked: the key is lost")
-        eventually("the wallet is back",
-                   lambda: port.post("Sign", {**SIGN, "KeyId": "wallet#alice"})[0] == 200)
+
+        def signs() -> bool:
+            status = port.post("Sign", {**SIGN, "KeyId": "wallet#alice"})[0]
+            assert status != 400, "clients would not retry"
+            return bool(status == 200)
+        eventually("the wallet is back", signs)
         eventually("the socket's key is back",
                    lambda: not agent.begin("KeyService/Encrypt", name="cards").exception())
         belongings.check(port)

@@ -73,6 +73,13 @@ static const char *error_type_of(const struct job *job, const struct status *why
     if (why->code == STATUS_INVALID_ARGUMENT && job->request.operation == AWS_DECRYPT) {
         return "InvalidCiphertextException";
     }
+    /* The key is about to be created again, and AWS's clients retry only an internal error. A blob or NAME:N may
+     * name a version that never existed. */
+    if (why->code == STATUS_NOT_FOUND && job->request.operation != AWS_DECRYPT &&
+        aws_signing_version(&job->request.id) == 1 &&
+        agent_creation_can_restore(job->creation, job->key)) {
+        return NULL;
+    }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
         return NULL;
     }

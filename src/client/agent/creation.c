@@ -33,6 +33,12 @@ bool agent_creation_is_foreign(const struct agent_creation *creation, const stru
     return atomic_load(&creation->upstream->memory->pins[key - keys_of(creation)->at].is_foreign);
 }
 
+bool agent_creation_can_restore(const struct agent_creation *creation,
+                                const struct agent_key *key) {
+    const struct agent_pin *pin = &creation->upstream->memory->pins[key - keys_of(creation)->at];
+    return atomic_load(&pin->is_set) && !atomic_load(&pin->is_disabled);
+}
+
 static struct agent_pin *current_pin(const struct agent_creation *creation) {
     return &creation->upstream->memory->pins[creation->key_idx];
 }
@@ -163,7 +169,7 @@ static const char *make_call(struct agent_creation *creation, const struct agent
     memcpy(creation->name, key->name.ptr, key->name.len);
     creation->name[key->name.len] = '\0';
     if (creation->step == AGENT_KEY_FIND && has_started(creation) &&
-        (pin == NULL || atomic_load(&current_pin(creation)->is_disabled))) {
+        !agent_creation_can_restore(creation, listed)) {
         novakms__v1__describe_key_request__init(&creation->request.find);
         creation->request.find.name = creation->name;
         return "DescribeKey";

@@ -42,5 +42,7 @@ const struct agent_key *agent_creation_pin(const struct agent_creation *creation
                                            const struct agent_key *key);
 /* Returns true if the pinned generation no longer gives the pinned public key, nor therefore its children. */
 bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key);
+/* Returns true if the key would be created again if it were lost. */
+bool agent_creation_can_restore(const struct agent_creation *creation, const struct agent_key *key);
 /* Call it before closing the upstream. *creation must stay valid for one more loop iteration. */
 void agent_creation_close(struct agent_creation *creation);

@@ -138,7 +138,8 @@ static RC read_key_id(const struct parser *p) {
     if (rc.err != E_OK) {
         return AWS_FAIL(p->error, "NotFound",
                         "KeyId must be NAME, alias/NAME or an ARN, followed by "
-                        "[:VERSION][#CONTEXT]; a context has no space, : or #");
+                        "[:VERSION][#CONTEXT], in at most 255 bytes; a context is printable ASCII "
+                        "without space, : or #");
     }
     return OK;
 }

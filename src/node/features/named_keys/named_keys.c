@@ -255,8 +255,7 @@ static enum service_outcome check_room(const struct key_use *use,
     status_set(&use->call->why, STATUS_RESOURCE_EXHAUSTED,
                "the app uses %" PRIu64 " of its %" PRIu64 " bytes (MAX_APP_STORAGE), and the rest "
                "is reserved for values, locks and secrets, because keys cannot be deleted. Use "
-               "child keys (NAME#CONTEXT) of an existing key, which need no storage. The app's "
-               "owner can still create keys, and expected_public_key brings back a lost key",
+               "child keys (NAME#CONTEXT) of an existing key, which need no storage",
                usage.charged_bytes, quota_bytes);
     return SERVICE_FAILED;
 }

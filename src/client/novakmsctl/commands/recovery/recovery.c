@@ -565,6 +565,8 @@ static void explain_loss(const struct ctl_nodes *nodes, const recovery_state *st
     (void)print_unfinished_restore(nodes);
     printf("Resume only if there is no backup to restore. The cluster then serves that data, and "
            "reports\nevery other key as absent.\n\n");
+    ctl_warn("A lost key that is created again has version 1 enabled, even if it was disabled: "
+             "tell the applications' owners.");
 }
 
 /* Returns true if *out is the owner's signature. */
