@@ -407,6 +407,19 @@ def test_children_of_another_master_secret_are_refused(make_node: Any) -> None:
             port.post("GetPublicKey", {"KeyId": "wallet#alice"})))
 
 
+def test_another_master_secret_is_noticed_before_the_name_exists_again(make_node: Any) -> None:
+    node, child = make_node(), {"KeyId": "wallet#alice"}
+    with tapped(node, *OPTIONS) as (tap, agent):
+        port = Port(agent)
+        node.env["MASTER_SECRET_HEX"] = "5a" * 32
+        with losing_data(tap):
+            agent.kill()
+        agent.logged("waiting for --key wallet: .*another public key")
+        eventually("the error is final", lambda: port.post("GetPublicKey", child)[0] == 400)
+        run("--dev-dir", node.dir, "key", "create", "wallet", "--type", "secp256k1")
+        assert port.error("GetPublicKey", child) == "KMSInvalidState"
+
+
 def test_children_in_a_later_generation(make_node: Any) -> None:
     node = make_node()
     run("--dev-dir", node.dir, "rotate", "--yes")

@@ -77,7 +77,8 @@ static const char *error_type_of(const struct job *job, const struct status *why
      * name a version that never existed. */
     if (why->code == STATUS_NOT_FOUND && job->request.operation != AWS_DECRYPT &&
         aws_signing_version(&job->request.id) == 1 &&
-        agent_creation_can_restore(job->creation, job->key)) {
+        agent_creation_can_restore(job->creation, job->key) &&
+        !agent_creation_is_foreign(job->creation, job->key)) {
         return NULL;
     }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
@@ -136,7 +137,8 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
 /* After a loss of data, another key may have been created under the name while this agent was running. */
 static RC check_key(const struct job *job, const struct aws_result *result,
                     struct aws_error *error) {
-    bool is_same = result->type == job->key->type;
+    bool is_same =
+        result->type == job->key->type && !agent_creation_is_foreign(job->creation, job->key);
     if (is_same && uses_first_key_pair(&job->request)) {
         if (job->pin == NULL) {
             agent_creation_check(job->creation, job->key);
@@ -144,9 +146,8 @@ static RC check_key(const struct job *job, const struct aws_result *result,
                         "version 1 was disabled at startup, and the agent has not verified it yet");
         }
         const struct span expected = { job->pin->public_key, job->pin->public_key_len };
-        is_same = child_name_has_context(job->request.id.name)
-                      ? !agent_creation_is_foreign(job->creation, job->key)
-                      : span_equal(result->public_key, expected);
+        is_same = child_name_has_context(job->request.id.name) ||
+                  span_equal(result->public_key, expected);
     }
     if (!is_same) {
         return AWS_FAIL(error, "KMSInvalidState",

@@ -120,6 +120,9 @@ static void note_failure(struct agent_creation *creation, struct status *why) {
     const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
                           why->code == STATUS_FAILED_PRECONDITION;
     if (creation->step == AGENT_KEY_COMPARE) { /* CREATE has logged the cause. */
+        if (why->code == STATUS_NOT_FOUND) {   /* No other key was in the way of the pinned one. */
+            atomic_store(&current_pin(creation)->is_foreign, true);
+        }
         next_key(creation, !is_final);
         return;
     }
