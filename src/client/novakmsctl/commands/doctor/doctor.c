@@ -173,6 +173,9 @@ static enum ctl_exit await_change(struct run *run) {
             rc =
                 examine(run, &why); /* A node may have been shut down halfway through the survey. */
         }
+        if (rc.err == E_OK && failure_count > 0 && run->shown.topic == TOPIC_SAVE) {
+            ctl_warn("the nodes were not watched for a while, so save their data again.");
+        }
         failure_count = rc.err == E_OK ? 0 : failure_count + 1;
         if (failure_count == 0 && !is_shown(run)) {
             return CTL_DONE;
@@ -208,7 +211,10 @@ static enum ctl_exit follow(struct run *run) {
         run->shown = *step;
         run->is_shutdown =
             step->topic == TOPIC_STOP && ctl_select(&run->survey, IS_GIVEN_UP, 0).count == 0;
-        printf("Waiting. Use another terminal, or interrupt this command and repeat it later.\n\n");
+        printf("Waiting. Use another terminal, %s.\n\n",
+               step->topic == TOPIC_SAVE || (step->topic == TOPIC_STOP && !run->is_shutdown)
+                   ? "and leave this command running"
+                   : "or interrupt this command and repeat it later");
         code = ctl_finish(CTL_DONE); /* Flushes, and fails if nobody reads the output any more. */
         code = code == CTL_DONE ? await_change(run) : code;
         if (code != CTL_DONE) {

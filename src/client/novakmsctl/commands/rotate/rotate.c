@@ -264,7 +264,7 @@ static enum ctl_exit rotate(struct run *run) {
         }
         code = survey(run);
     } else if (o->show_text || o->request != NULL) {
-        if (refuse_dead_end(run)) {
+        if (o->request != NULL && refuse_dead_end(run)) {
             return CTL_OTHER;
         }
         if (o->request != NULL) {
