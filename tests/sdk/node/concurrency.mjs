@@ -172,7 +172,7 @@ check("a held lock does not wait behind other calls", async (key) => {
       .on("error", () => {})
       .pipe(near);
   });
-  await once(relay.listen(key.slice(0, 8)), "listening");
+  await once(relay.listen(`${key.slice(0, 8)}.sock`), "listening");
   const relayed = new Client({ socket: relay.address(), timeoutMs });
   const [[first], lock] = await Promise.all([
     once(relay, "connection"),
