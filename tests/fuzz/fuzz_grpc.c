@@ -31,7 +31,7 @@ static void invoke(ProtobufCService *service, unsigned method_idx, const Protobu
 static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rpc_worker_cfg *out) {
     static ProtobufCService service = { &novakms__v1__kms_service__descriptor, invoke, NULL };
     (void)ctx, (void)worker_idx, (void)loop;
-    *out = (struct rpc_worker_cfg){ .services = { { &service, true } }, .service_count = 1 };
+    *out = (struct rpc_worker_cfg){ .services = { { &service, true, NULL } }, .service_count = 1 };
     return OK;
 }
 

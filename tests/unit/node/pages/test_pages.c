@@ -163,6 +163,24 @@ static void open_replica(struct site *site) {
     service_durability_count(&site->durability_stats, 0, false);
 }
 
+static void open_features(struct site *site) {
+    const struct recovery_cfg recovery = {
+        .custodians = { .needed = 2, .count = 2, .at = { { .name = "Al \"A\" <b>" } } },
+        .shared = &site->shared,
+        .status = site->status,
+    };
+    assert_ok(recovery_init(&site->recovery, &recovery));
+    const struct rotator_cfg rotator = { .shared = &site->shared,
+                                         .status = site->status,
+                                         .recovery = site->recovery };
+    assert_ok(rotator_init(&site->rotator, &rotator));
+    for (size_t i = 0; i < FEATURE_COUNT; i++) {
+        site->features[i].feature = &features[i];
+    }
+    site->features[0].state = site->recovery;
+    site->features[1].state = site->rotator;
+}
+
 static void open_site(struct site *site) {
     memset(site, 0, sizeof(*site));
     const struct store_cfg store = { .writer = { 0xab },
@@ -203,21 +221,7 @@ static void open_site(struct site *site) {
     struct store_written written;
     assert_ok(service_kv_put(site->kv, &write, &written));
     open_replica(site);
-    const struct recovery_cfg recovery = {
-        .custodians = { .needed = 2, .count = 2, .at = { { .name = "Al \"A\" <b>" } } },
-        .shared = &site->shared,
-        .status = site->status,
-    };
-    assert_ok(recovery_init(&site->recovery, &recovery));
-    const struct rotator_cfg rotator = { .shared = &site->shared,
-                                         .status = site->status,
-                                         .recovery = site->recovery };
-    assert_ok(rotator_init(&site->rotator, &rotator));
-    for (size_t i = 0; i < FEATURE_COUNT; i++) {
-        site->features[i].feature = &features[i];
-    }
-    site->features[0].state = site->recovery;
-    site->features[1].state = site->rotator;
+    open_features(site);
     site->node = (struct http_node){ .features = site->features,
                                      .feature_count = FEATURE_COUNT,
                                      .status = site->status,
