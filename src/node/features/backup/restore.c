@@ -368,9 +368,19 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
     return ERR(INVALID);
 }
 
+/* The writes must follow the "begun" mark. After a recovery its ballot can be as far ahead as the store allows,
+ * by a clock that was read later than this call's. */
+static RC await_mark(const struct restore_job *job, uint64_t now_unix_ms, struct status *why) {
+    const uint64_t skew_ms = service_kv_cfg(job->cfg->shared->kv)->clock_skew_ms;
+    return store_hlc_is_future(job->begun.hlc, now_unix_ms - 1, skew_ms)
+               ? FAIL(why, AGAIN, "the restore's timestamp is still ahead of the node's clock")
+               : OK;
+}
+
 RC restore_job_advance(struct restore_job *job, const struct backup_step *step,
                        struct status *why) {
     for (unsigned i = 0; i < STEP_COUNT_MAX && job->restorer != NULL; i++) {
+        TRY(await_mark(job, step->now_unix_ms, why));
         TRY(take_step(job, step, why));
     }
     return job->restorer == NULL ? OK : FAIL(why, AGAIN, "the node is writing the records");

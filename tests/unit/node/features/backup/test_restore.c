@@ -138,6 +138,18 @@ static void test_a_full_restore_continues_only_in_its_hold(void **state) {
     assert_err(restore_check_unused(&f.shared, &claim, FIXTURE_NOW_MS, &why), DENIED);
 }
 
+static void test_a_restore_waits_for_a_mark_from_the_future(void **state) {
+    (void)state;
+    struct restore_job *job = stage();
+    job->begun.hlc = (FIXTURE_NOW_MS + service_kv_cfg(f.shared.kv)->clock_skew_ms + 1) << 16;
+    assert_err(restore_job_advance(job, &step, &why), AGAIN);
+    assert_holds(KEY, NULL);
+    const struct backup_step later = { &all, FIXTURE_NOW_MS + 2 };
+    assert_ok(restore_job_advance(job, &later, &why));
+    assert_holds(KEY, "abc");
+    restore_job_close(&job);
+}
+
 static void test_an_abandoned_restore_is_freed(void **state) {
     (void)state;
     struct backup_service service;
@@ -160,6 +172,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_full_restore_continues_only_in_its_hold, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_an_abandoned_restore_is_freed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_restore_waits_for_a_mark_from_the_future, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests_name("restore", tests, NULL, NULL);
 }
