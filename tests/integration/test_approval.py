@@ -403,6 +403,8 @@ def test_a_leaked_old_generation_admits_nobody(world: World, tmp_path: pathlib.P
     # The members refuse the joiner, so it takes generation 0 from the intruder.
     eventually("the joiner waits", lambda: "approval is on" in (
         cluster.net.unready(cluster.node(joiner)) or ""), every_s=0.2)
+    causes = [call(cluster, number, "NodeService/GetStatus").cause for number in (first, joiner)]
+    assert causes == ["", "approval_required"]
     with world.intruder(ROTATED, has_enclave=False) as intruder:
         intruder.offer(leaked)
         eventually("the joiner has generation 0", lambda: call(

@@ -133,6 +133,8 @@ def test_status_shows_a_stranded_node(site: Site) -> None:
     shown = site.run("recovery", "status").stdout
     assert "is stranded: " in shown and "nodes-stranded.md" in shown and "degraded" not in shown
     assert ctl(site.cluster, "status")["nodes"][0]["recovery"]["is_stranded"]
+    with site.node.connect() as conn:
+        assert conn.call("NodeService/GetStatus").cause == "chain_unknown"
 
 
 def test_give_does_not_count_on_a_stranded_node(site: Site) -> None:

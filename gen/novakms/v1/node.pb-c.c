@@ -520,7 +520,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[20] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[21] =
 {
   {
     "serving",
@@ -762,8 +762,21 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cause",
+    40,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
+  20,   /* field[20] = cause */
   5,   /* field[5] = chain_id */
   14,   /* field[14] = collected_from */
   13,   /* field[13] = collecting */
@@ -785,13 +798,14 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[4 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
   { 25, 17 },
   { 30, 18 },
-  { 0, 20 }
+  { 40, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -801,10 +815,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  20,
+  21,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  4,  novakms__v1__get_status_response__number_ranges,
+  5,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

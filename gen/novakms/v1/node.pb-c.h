@@ -114,10 +114,15 @@ struct  Novakms__V1__GetStatusResponse
    */
   size_t n_live_members;
   Novakms__V1__LiveMember **live_members;
+  /*
+   * `reason` for programs: "chain_unknown", "approval_required", or "not_ready" for any other. Later releases
+   * may add causes. Empty if the node serves, and in older releases.
+   */
+  char *cause;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Novakms__V1__Degradation

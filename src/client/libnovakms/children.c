@@ -5,9 +5,7 @@
 #include <string.h>
 
 #include "novakms/v1/keys.pb-c.h"
-
-/* Release 0.2.0 sends no reason. Later nodes never say this about a key's name with a #. */
-#define REFUSAL_0_2 "name: must have 1 to 128 characters"
+#include "wire/released.h"
 
 static const ProtobufCMessageDescriptor *const requests[] = {
     &novakms__v1__describe_key_request__descriptor,
@@ -22,7 +20,7 @@ static const ProtobufCMessageDescriptor *const requests[] = {
 };
 
 bool client_child_is_unsupported(const ProtobufCMessage *request, const struct status *why) {
-    if (why->code != STATUS_INVALID_ARGUMENT || strstr(why->text, REFUSAL_0_2) == NULL) {
+    if (!released_refuses_key_name(why)) {
         return false;
     }
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {

@@ -78,7 +78,10 @@ static void finish_task(struct bootstrap *b, const struct bootstrap_event *event
     struct bootstrap_schedule *task = &b->tasks[event->task];
     task->is_running = false;
     task->rest_until_ms = b->now_ms + event->rest_ms;
-    b->is_lost = event->task == BOOTSTRAP_FETCH ? event->is_lost : b->is_lost;
+    if (event->task == BOOTSTRAP_FETCH) {
+        b->is_lost = event->is_lost;
+        b->is_unapproved = event->is_unapproved;
+    }
     if (event->reason != NULL) {
         task->failure_count++;
         task->next_at_ms = b->now_ms + backoff_ms(b, task->failure_count);

@@ -126,6 +126,7 @@ struct bootstrap_event {
     uint32_t rest_ms;   /* The minimum delay before the task runs again. */
     /* FETCH: no reachable member has the secret. reason is then shown without a prefix. */
     bool is_lost;
+    bool is_unapproved; /* FETCH: a member refused by the rules of approval. */
     union {
         struct bootstrap_identity identity;
         struct bootstrap_membership membership;
@@ -228,7 +229,8 @@ struct bootstrap {
     struct bootstrap_hashes hashes;
     uint64_t hashes_since_ms; /* Since then the hashes have been fresh and unchanged. */
 
-    bool is_lost; /* No known member has the secret with the confirmed hash. */
+    bool is_unapproved; /* From the last FETCH. */
+    bool is_lost;       /* No known member has the secret with the confirmed hash. */
 
     /* The members were polled after the last change that outdates their responses. */
     bool has_peers;
@@ -277,6 +279,10 @@ static inline const char *bootstrap_reason(const struct bootstrap *b) {
     return b->why.text;
 }
 
+/* Returns true if the node waits for a secret that the members refuse by the rules of approval. */
+static inline bool bootstrap_awaits_approval(const struct bootstrap *b) {
+    return b->state == BOOTSTRAP_FETCHING && b->is_unapproved;
+}
 /* Returns true if the node lacks a fresh read of its membership or of the hash. */
 bool bootstrap_is_blind(const struct bootstrap *b);
 /* Returns true if the node has copied the data of its secret, and the last read of the chain, however

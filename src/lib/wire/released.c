@@ -28,3 +28,19 @@ enum status_reason released_reason(const struct status *status) {
     }
     return REASON_UNSPECIFIED;
 }
+
+const char *released_cause(const char *reason) {
+    if (strstr(reason, "membership is not known") != NULL ||
+        strstr(reason, "on chain is not known") != NULL) {
+        return "chain_unknown";
+    }
+    if (strstr(reason, "approval is on") != NULL) {
+        return "approval_required";
+    }
+    return reason[0] == '\0' ? "" : "not_ready";
+}
+
+bool released_refuses_key_name(const struct status *status) {
+    return status->code == STATUS_INVALID_ARGUMENT &&
+           strstr(status->text, "name: must have 1 to 128 characters") != NULL;
+}

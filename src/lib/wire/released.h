@@ -8,3 +8,8 @@
 /* Returns the reason that a current node gives for this code and message, or REASON_UNSPECIFIED.
  * Knows only the reasons on which this project's programs act. */
 enum status_reason released_reason(const struct status *status);
+/* Returns GetStatusResponse.cause, a static text, for the `reason` of a node that sends no cause. */
+const char *released_cause(const char *reason);
+/* Returns true if release 0.2.0 refused the spelling of a key's name. Later nodes never say this about a
+ * name with a #. */
+bool released_refuses_key_name(const struct status *status);

@@ -38,6 +38,7 @@ static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
     atomic_store(&node->env.readiness.standing,
                  (bootstrap_is_blind(bootstrap) ? STANDING_BLIND : 0U) |
                      (bootstrap->is_member ? 0U : STANDING_EXCLUDED) |
+                     (bootstrap_awaits_approval(bootstrap) ? STANDING_UNAPPROVED : 0U) |
                      (bootstrap_has_data(bootstrap) ? STANDING_HAS_DATA : 0U));
 }
 

@@ -6,6 +6,7 @@
 #include "replica/voters.h"
 #include "rpc/server.h"
 #include "state/degraded.h"
+#include "state/stranded.h"
 
 static void fail_nomem(struct rpc_call *call) {
     struct status why = { 0 };
@@ -122,6 +123,13 @@ static bool add_live_members(const struct service_shared *shared, struct arena *
     return true;
 }
 
+static const char *cause_of(const struct service_readiness *readiness) {
+    if (service_has_standing(readiness, STANDING_BLIND)) {
+        return "chain_unknown";
+    }
+    return service_has_standing(readiness, STANDING_UNAPPROVED) ? "approval_required" : "not_ready";
+}
+
 void service_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
                         Novakms__V1__GetStatusResponse_Closure closure) {
     (void)in;
@@ -140,6 +148,7 @@ void service_get_status(const struct method_call *m, const Novakms__V1__GetStatu
     novakms__v1__get_status_response__init(&out); /* The INIT macro casts a const away. */
     out.serving = now.serving;
     out.reason = now.why.text;
+    out.cause = text_out(arena, now.serving ? "" : cause_of(&m->env->readiness));
     out.version = text_out(arena, cfg->version);
     out.uptime_ms = now.uptime_ms;
     out.wallet = bytes_out(arena, wallet_span(&now.wallet));

@@ -428,4 +428,5 @@ void tasks_do(struct tasks *tasks, const struct bootstrap_action *action,
     }
     status_complete(&tasks->why, rc);
     event->reason = tasks->why.text;
+    event->is_unapproved = tasks->why.reason == REASON_APPROVAL_REQUIRED;
 }

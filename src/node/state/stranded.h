@@ -8,9 +8,10 @@
 #include "state/shared.h"
 
 /* The bits of service_readiness.standing. A development node has none. */
-#define STANDING_BLIND 1U    /* The node has no fresh read of the chain. */
-#define STANDING_EXCLUDED 2U /* Its last read did not show it as a member. */
-#define STANDING_HAS_DATA 4U /* As bootstrap_has_data. Cleared before the secret changes. */
+#define STANDING_BLIND 1U      /* The node has no fresh read of the chain. */
+#define STANDING_EXCLUDED 2U   /* Its last read did not show it as a member. */
+#define STANDING_HAS_DATA 4U   /* As bootstrap_has_data. Cleared before the secret changes. */
+#define STANDING_UNAPPROVED 8U /* As bootstrap_awaits_approval. */
 
 /* Returns true if any of those bits is set. */
 bool service_has_standing(const struct service_readiness *readiness, unsigned bits);

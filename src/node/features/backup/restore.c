@@ -369,7 +369,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
 }
 
 /* The writes must follow the "begun" mark. After a recovery its ballot can be as far ahead as the store allows,
- * by a clock that was read later than this call's. */
+ * by a clock that was read later than this call's. One more millisecond leaves room for the writes' stamps. */
 static RC await_mark(const struct restore_job *job, uint64_t now_unix_ms, struct status *why) {
     const uint64_t skew_ms = service_kv_cfg(job->cfg->shared->kv)->clock_skew_ms;
     return store_hlc_is_future(job->begun.hlc, now_unix_ms - 1, skew_ms)

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "test.h"
 #include "wire/frame.h"
+#include "wire/released.h"
 
 #define LIMIT 64
 
@@ -313,6 +314,20 @@ static void test_write_ok(void **state) {
     }
 }
 
+static void test_causes_of_released_nodes(void **state) {
+    (void)state;
+    static const char *const rows[][2] = {
+        { "", "" },
+        { "the node is starting", "not_ready" },
+        { "the node's membership is not known: timeout", "chain_unknown" },
+        { "the master secret's hash on chain is not known", "chain_unknown" },
+        { "0x12: approval is on: waiting for 2 custodians", "approval_required" },
+    };
+    for (size_t i = 0; i < TEST_ROWS(rows); i++) {
+        assert_string_equal(released_cause(rows[i][0]), rows[i][1]);
+    }
+}
+
 /* The messages are those of release 0.2.0, which sends no reason. */
 static void test_reasons_of_released_nodes(void **state) {
     (void)state;
@@ -533,6 +548,7 @@ int main(void) {
         cmocka_unit_test(test_write_ok),
         cmocka_unit_test(test_goaway_longest),
         cmocka_unit_test(test_reasons_of_released_nodes),
+        cmocka_unit_test(test_causes_of_released_nodes),
         cmocka_unit_test(test_text_cut),
         cmocka_unit_test(test_cancel_and_ping),
         cmocka_unit_test(test_limits),

@@ -106,14 +106,15 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     if (waiting.count == 0) {
         return false;
     }
-    /* The whole reason names the member that was asked last, so it would repeat this step at every poll. */
+    /* Quotes only the last clause. The others name the member that was asked last, which would repeat
+     * this step at every poll. */
     const char *tally = NULL;
     for (size_t i = 0; i < s->count && tally == NULL; i++) {
-        tally = waiting.has[i] ? strstr(s->at[i].reason, "approval is on: waiting") : NULL;
+        tally = waiting.has[i] ? strrchr(s->at[i].reason, ':') : NULL;
     }
     struct ctl_item *item =
-        ctl_report_add(r, TOPIC_UNAPPROVED, &waiting, "Version %" PRIu64 " is not admitted; %s.",
-                       version_id, tally != NULL ? tally : "each instance reports why");
+        ctl_report_add(r, TOPIC_UNAPPROVED, &waiting, "Version %" PRIu64 " is not admitted%s.",
+                       version_id, tally != NULL ? tally : "");
     ctl_item_advise(item,
                     "If you did not enroll it, find out who did. Approved code gets every key.");
     const uint64_t serving_id = ctl_main_version(s, IS_WORKING, 0);

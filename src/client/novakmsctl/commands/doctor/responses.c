@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "novakmsctl/commands/doctor/report.h"
 #include "novakmsctl/common/output.h"
+#include "wire/released.h"
 
 #define HASH_BYTES 32
 /* Leaves room for arithmetic. */
@@ -64,10 +65,9 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
     }
     mark(node, IS_WORKING,
          status->serving && ctl_instance_is(node, IS_MEMBER | HAS_SECRET, AWAITS_RESTORE));
-    /* These two have only the message: the first in all releases, the second in 0.2.0 and older. */
-    mark(node, AWAITS_APPROVAL, strstr(status->reason, "approval is on") != NULL);
-    const bool is_blind = strstr(status->reason, "membership is not known") != NULL ||
-                          strstr(status->reason, "on chain is not known") != NULL;
+    const char *cause = status->cause[0] != '\0' ? status->cause : released_cause(status->reason);
+    mark(node, AWAITS_APPROVAL, strcmp(cause, "approval_required") == 0);
+    const bool is_blind = strcmp(cause, "chain_unknown") == 0;
     mark(node, IS_STRANDED,
          ctl_instance_is(node, HAS_SECRET, AWAITS_RESTORE) &&
              (is_blind || !ctl_instance_is(node, IS_MEMBER, 0)));

@@ -198,10 +198,9 @@ static bool refuse_dead_end(const struct run *run) {
                      "docs/operators/runbooks/generations.md.",
                      state->generation);
     } else if (state->step == CTL_STEP_BLOCKED && (run->o->json || run->followed.number == 0)) {
-        ctl_complain("the cluster cannot rotate now: %s%s", state->obstacle,
-                     strstr(state->obstacle, "revoke") == NULL
-                         ? ""
-                         : ". Nodes notice a revocation only after their next read of the chain.");
+        ctl_complain("the cluster cannot rotate now: %s. If you have just sent a transaction, "
+                     "nodes notice it only after their next read of the chain.",
+                     state->obstacle);
     } else if (state->step == CTL_STEP_IDLE) {
         ctl_complain("generation %" PRIu32
                      " is no longer pending: it was abandoned, or the nodes that "
