@@ -118,6 +118,8 @@ CHANGE(three_voters, n->voter_count = 3)
 CHANGE(no_voters, n->voter_count = 0)
 CHANGE(no_pages, n->traits &= ~(unsigned)HAS_PAGES; n->verdicts[TOPIC_NO_PAGES] = CTL_FAILS)
 CHANGE(stale, n->verdicts[TOPIC_CHAIN_STALE] = CTL_FAILS)
+CHANGE(slow, stale(n); survey.ignores[TOPIC_CHAIN_STALE] = true)
+CHANGE(old_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->version_id == 1 ? CTL_FAILS : CTL_PASSES)
 CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
 CHANGE(former, n->verdicts[TOPIC_FORMER_SECRET] = CTL_FAILS)
 CHANGE(rotating, n->verdicts[TOPIC_ROTATION] = CTL_FAILS)
@@ -168,6 +170,7 @@ static struct row {
     { RECOVER, "E", "1W 1W 1g", takeover, "takeover recovery" },
     { RECOVER, "E", "1Wm 1 1", NULL, "majority-lost backup --gone" },
     { RECOVER, "E", "1Wm 1g 1g", NULL, "majority-lost backup stop:2 stop:3" },
+    { RECOVER, "E", "1Wm 1g 1g", slow, "majority-lost backup stop:2 stop:3" },
     { RECOVER, "E", "1W 1W 1W", NULL, "done backup doctor" },
     { RECOVER, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
     /* A total loss. */
@@ -224,6 +227,10 @@ static struct row {
     { TO_2, "EE", SIX, no_voters, "stop stop:1" },
     { TO_2, "EE", SIX, three_voters, "wait" },
     { TO_2, "EE", SIX, no_pages, "wait" },
+    { TO_2, "EE", "1W 1W 1W", stale, "chain-stale backup" },
+    { TO_2, "EE", "1W 1W 1W", slow, "deploy anchor" },
+    { TO_2, "EE", SIX, slow, "wait" },
+    { TO_2, "EE", SIX, old_slow, "stop stop:1 stop:2" },
     { TO_2, "EE", SIX, lagging, "wait" },
     { TO_2, "EE", SIX, former, "former-secret status" },
     { TO_2, "EE", SIX, forged, "attestation-failed verify" },

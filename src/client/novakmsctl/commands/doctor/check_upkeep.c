@@ -20,7 +20,8 @@ static const struct {
                          "recovery status" },
     [TOPIC_CHAIN_STALE] = { "These nodes' reads of the chain are overdue.",
                             "Take a backup at once, and restart no node. Then fix the light "
-                            "client's upstream servers.",
+                            "client's upstream servers. To upgrade or to stop dead instances "
+                            "meanwhile, add --ignore chain-stale.",
                             NULL },
     [TOPIC_ATTESTATION_FAILED] = { "These instances do not prove the enrolled code, or code that "
                                    "you accept.",

@@ -94,7 +94,10 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
 static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
                                bool assumes_saved) {
     const struct ctl_instance *node = &s->at[idx];
-    const struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
+    struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
+    if (s->ignores[TOPIC_CHAIN_STALE]) {
+        keepers = ctl_set_without(keepers, ctl_failing(s, TOPIC_CHAIN_STALE));
+    }
     if (ctl_instance_is(node, IS_GONE, IS_RUNNING | IS_HEARD)) {
         return NULL;
     }

@@ -13,8 +13,8 @@ static bool is_id(struct span item) {
 
 static bool is_ignorable(struct span item) {
     const enum ctl_topic topic = ctl_topic_named(item);
-    return topic >= CTL_TOPIC_IGNORABLE_FIRST && topic < TOPIC_COUNT &&
-           ctl_topics[topic].level != CTL_PROCEDURE;
+    return (topic >= CTL_TOPIC_IGNORABLE_FIRST || topic == TOPIC_CHAIN_STALE) &&
+           topic < TOPIC_COUNT && ctl_topics[topic].level != CTL_PROCEDURE;
 }
 
 static bool parse_list(const char *text, void *field, bool (*is_valid)(struct span item)) {

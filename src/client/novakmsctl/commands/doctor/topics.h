@@ -105,7 +105,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
 #define CTL_TOPIC_ENUM(name, id, level, page, consequence) TOPIC_##name,
 enum ctl_topic { CTL_TOPIC_MAP(CTL_TOPIC_ENUM) TOPIC_COUNT };
 #undef CTL_TOPIC_ENUM
-/* The topics before this one are about the service itself, so --ignore refuses them. */
+/* The topics before this one are about the service itself, so --ignore refuses them. The exception is
+ * CHAIN_STALE, whose remedy may be an upgrade. */
 #define CTL_TOPIC_IGNORABLE_FIRST TOPIC_UNAPPROVED
 
 struct ctl_topic_row {
