@@ -36,7 +36,7 @@ def acceptance(report: str) -> list[str]:
 
 
 def pack(path: Path, build: Path, env: bytes, *changes: Entry, more: tuple[bytes, ...] = (),
-         kernel: bytes = b"kernel", cmdline: str = "console=ttyS0") -> Path:
+         kernel: bytes = b"kernel", cmdline: str = "console=ttyS0", padding: bytes = b"") -> Path:
     """A change adds or replaces an entry, or removes it if its mode is 0. `more` adds ramdisks."""
     entries = [*tree(build, "rootfs"), ("rootfs/sbin/", DIRECTORY, b""),
                ("rootfs/sbin/capsule-runtime", PROGRAM, b"\0runtime"),
@@ -46,6 +46,6 @@ def pack(path: Path, build: Path, env: bytes, *changes: Entry, more: tuple[bytes
     first = cpio([("dev", DIRECTORY, b""), ("init", PROGRAM, b"\0init")])
     second = cpio(entry for entry in {entry[0]: entry for entry in entries}.values() if entry[1])
     path.with_suffix(".kernel").write_bytes(kernel)
-    ramdisks = [compress(first), compress(second), *more]
+    ramdisks = [compress(first + padding), compress(second), *more]
     path.write_bytes(Boot(path.with_suffix(".kernel"), cmdline, ramdisks).eif())
     return path

@@ -5,6 +5,7 @@ import argparse
 import contextlib
 import json
 import re
+import shlex
 import subprocess
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -117,6 +118,15 @@ class Reader(LightDevnet):
         for extra, status in ("", 0), ("age1typo Eve\n", 2):
             listed.write_text((self.dir / name).read_text() + extra)
             self.run(line, status=status)
+
+    def cron(self) -> None:
+        """Runs the jobs of the backup page's crontab once, in another directory."""
+        jobs = re.findall(r"\* \* \* \* (.*)", (ROOT / "docs/operators/backup.md").read_text())
+        before = (self.home / "kms.backup").read_bytes()
+        for job in jobs:
+            self.run(f"-C / -u NOVAKMS_CLUSTER KMS_DIR={self.home} sh -c {shlex.quote(job)}")
+        hourly, = self.home.glob("kms.backup.[0-2][0-9]")
+        assert before != hourly.read_bytes() == (self.home / "kms.backup").read_bytes()
 
     def as_app(self, words: str) -> str:
         return self.run(f"novakmsctl {words} --identity {self.dir}/sample.key")
@@ -232,15 +242,28 @@ def test_upgrade(reader: Reader) -> None:
             read_until(guide, "step: awaiting-approval")
             reader.custodians(FIRST[:3])  # approve
             reader.await_new_nodes()
-            reader.type(3)
+            reader.type()
             reader.retire_three(guide)
             assert "Revoke version" not in "".join(guide)
         reader.custodians(FIRST)  # anchor add
         reader.custodians(FIRST)  # fetch
+        reader.cron()
+        reader.type()
+        reader.add_nodes(1, version=2)
+        reader.await_new_nodes()
+        reader.until(reader.take(), "No problem was found")
+        reader.values["ID"] = str(int(reader.chain.call(
+            reader.state["nova_app_registry"], "getInstanceByWallet(address)",
+            reader.nodes[-4]["wallet"])[1], 16))
+        reader.kill(reader.nodes[-4])
+        with reader.follow() as guide:
+            read_until(guide, "step: instance-unreachable")
+            reader.execute()
+            read_until(guide, "step: done")
         with reader.follow() as guide:
             reader.revoke(guide)
         reader.custodians(FIRST)  # anchor remove
-        reader.until(reader.take(), "No problem was found")
+        reader.until("novakmsctl doctor", "No problem was found")
 
 
 def test_a_custodian_leaves(reader: Reader) -> None:
@@ -270,7 +293,7 @@ def test_a_custodian_leaves(reader: Reader) -> None:
             for name in re.findall(r"(?m)^    (\S+)$", reader.until(fetch, "Destroy all", number)):
                 (reader.home.parent / f"custodian-{number}" / name).unlink()
         reader.custodians(SECOND)  # check
-        assert "generation 1" in reader.type()
+        assert "generation 1" in reader.type(2)
         reader.until(reader.take(), "No problem was found")
 
 

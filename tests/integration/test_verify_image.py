@@ -120,6 +120,7 @@ def test_a_difference_from_the_build_fails(custodian: Custodian, check: str, cha
 @pytest.mark.parametrize("text,changes,options", [
     ("changed: kernel\n", [], {"kernel": b"evil"}),
     ("changed: kernel command line", [], {"cmdline": "rdinit=/x"}),
+    ("changed: first ramdisk", [], {"padding": bytes(512)}),
     ("| +rpc: evil", [(MANIFEST, FILE, b"name: kms\nrpc: evil\n")], {}),
     ("unusual file: /" + MANIFEST, [(MANIFEST, FILE, b"\n" * 5000 + b"rpc: evil\n")], {}),
     (EVIL_HASH, [("rootfs/sbin/capsule-runtime", PROGRAM, b"evil")], {}),
@@ -131,6 +132,12 @@ def test_any_other_change_needs_a_review(custodian: Custodian, text: str, change
                                          options: dict[str, Any]) -> None:
     report = custodian.check(*changes, status=3, **options)
     assert text in report and "\x1b" not in report
+
+
+def test_another_owner_of_the_node_fails(custodian: Custodian) -> None:
+    custodian.check((NODE, 0, b""), more=(entry(NODE, PROGRAM, b"\0node"),), status=0)
+    assert "Failed: files." in custodian.check(
+        (NODE, 0, b""), more=(entry(NODE, PROGRAM, b"\0node", uid=1),), status=4)
 
 
 OVERWRITES = {

@@ -310,8 +310,8 @@ static enum ctl_exit verify_nodes(const struct ctl_options *o, struct ctl_nodes 
 static const char *find_conflict(const struct ctl_options *o) {
     if (o->verify.image != NULL) {
         return "--image needs your own build, so nothing was verified. In the source tree, run "
-               "'sudo tools/release/image --keep build-image', then 'tools/release/verify-image "
-               "FILE --build build-image --measurement 0x...'. See docs/verify.md.";
+               "'sudo tools/release/image --keep build-COMMIT', then 'tools/release/verify-image "
+               "FILE --build build-COMMIT --measurement 0x...'. See docs/verify.md.";
     }
     if (o->verify.document != NULL && (o->operand_count > 0 || o->verify.save != NULL)) {
         return "--document checks a file, so it excludes URL and --save.";
