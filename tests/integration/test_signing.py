@@ -73,6 +73,21 @@ def test_a_returned_request_cannot_extend_the_expiry(owned: App) -> None:
         REQUEST.unlink()
 
 
+def test_a_signer_refuses_hidden_and_future_dates(owned: App) -> None:
+    for command in f"permit {Wallet().text} --scope audit --ttl 90d", "secret delete A":
+        REQUEST.unlink(missing_ok=True)
+        run(*owned.where, *command.split(), "--request", REQUEST)
+        honest = REQUEST.read_text()
+        fields = json.loads(honest)
+        sign(owned.key)
+        altered = {json.dumps({**fields, "until": 0}),
+                   honest.replace(str(fields["until"]), str(fields["until"] + 3600)),
+                   honest.replace(f"issued={fields['issued']}", f"issued={fields['issued'] + 3600000}")}
+        for text in altered - {honest}:
+            REQUEST.write_text(text)
+            sign(owned.key, code=USAGE)
+
+
 def test_a_signing_program_gets_words_and_no_shell(owned: App) -> None:
     script = pathlib.Path("my signer")
     script.write_text('#!/bin/sh\nprintf "%s\\n" "$@" > words\ncat > input\necho Confirm on the device\n'
@@ -250,6 +265,10 @@ def test_a_safe_permits_restores_and_resumes(site: Site) -> None:
     stale = site.ctl("restore", "older", "newer", "--yes", "--submit", REQUEST, code=OTHER)
     assert "another request" in stale.stderr
     assert "nothing was changed" in site.ctl("recovery", "resume", *site.owners, code=OTHER).stderr
+    site.ctl("recovery", "resume", "--request", "resume")
+    sign(site.keys[0], "resume")
+    last = site.ctl("recovery", "resume", "--submit", "resume", "--identity", site.keys[1], code=OTHER)
+    assert "nothing was changed" in last.stderr
     assert "served again" in site.collect("recovery", "resume").stdout
 
 

@@ -32,6 +32,11 @@ bool ctl_signs_here(const struct ctl_options *o) {
     return mode == CTL_SIGN_PROGRAM || mode == CTL_SIGN_KEY;
 }
 
+bool ctl_adds_signature(const struct ctl_options *o) {
+    return ctl_signs_here(o) || o->sign_with[0] != NULL ||
+           (o->submitted != NULL && o->names_identity);
+}
+
 bool ctl_signs_later(const struct ctl_options *o) {
     const enum ctl_sign_mode mode = ctl_sign_mode(o);
     return mode == CTL_SIGN_NONE || mode == CTL_SIGN_SHOW || mode == CTL_SIGN_REQUEST;
@@ -109,22 +114,6 @@ struct ctl_authorization ctl_authorization_begin(const struct ctl_options *o,
 }
 
 /* ---- Signing ---- */
-
-/* Checks the parts of the texts that a node or a request file has supplied. permit checks its own expiry. */
-static enum ctl_exit check_terms(const struct ctl_authorization *a) {
-    const struct ctl_options *o = a->o;
-    if (!ctl_cluster_file_check(o->cluster.file, wallet_span(&a->app.kms_registry), SPAN_EMPTY)) {
-        return CTL_PERMISSION;
-    }
-    if (o->submitted != NULL && !a->is_stored &&
-        a->until_unix_s > clock_unix_ms() / 1000 + PASS_S_MAX) {
-        ctl_complain("%s expires in more than 2 days, so it was altered, or a clock is wrong. Make "
-                     "a new request.",
-                     o->submit[0]);
-        return CTL_USAGE;
-    }
-    return CTL_DONE;
-}
 
 /* Only a request needs the chain. Other modes must work during an outage, so they leave the check to the node. */
 static enum ctl_exit find_account(const struct ctl_authorization *a, struct ctl_account *out) {
@@ -216,8 +205,10 @@ bool ctl_authorize(struct ctl_authorization *a, const struct ctl_text *texts, si
                    enum ctl_exit *code) {
     AUTO(ctl_request_close)
     struct ctl_request r = { .issued_unix_ms = a->issued_unix_ms, .until_unix_s = a->until_unix_s };
-    *code = check_terms(a);
-    *code = *code == CTL_DONE ? find_account(a, &r.account) : *code;
+    /* A node has supplied the contract's address. */
+    const bool is_ours =
+        ctl_cluster_file_check(a->o->cluster.file, wallet_span(&a->app.kms_registry), SPAN_EMPTY);
+    *code = is_ours ? find_account(a, &r.account) : CTL_PERMISSION;
     for (size_t i = 0; i < count && *code == CTL_DONE; i++) {
         *code = ctl_request_add(&r, texts[i].text);
     }

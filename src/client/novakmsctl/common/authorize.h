@@ -20,6 +20,8 @@ enum ctl_sign_mode {
 enum ctl_sign_mode ctl_sign_mode(const struct ctl_options *o);
 /* Returns true if this run makes the signature itself. */
 bool ctl_signs_here(const struct ctl_options *o);
+/* Returns true if this run signs, alone or beside signatures from elsewhere. */
+bool ctl_adds_signature(const struct ctl_options *o);
 /* Returns true if this run only shows the texts or writes a request. */
 bool ctl_signs_later(const struct ctl_options *o);
 /* Returns true if an option is given that only owners and delegates use. */

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts a request to and from its file (request.h). */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "formats/permission.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/request.h"
@@ -12,6 +14,8 @@
 #define FORMAT "novakms-request-1"
 #define FILE_BYTES_MAX ((size_t)1024 * 1024)
 #define SIGNATURE_COUNT_MAX 256u
+/* How far the author's clock may be ahead of a signer's. */
+#define SKEW_S 300u
 
 static const char *const kinds[] = { [CTL_ACCOUNT_UNKNOWN] = "unknown",
                                      [CTL_ACCOUNT_KEY] = "key",
@@ -29,6 +33,21 @@ json_t *ctl_request_json(const struct ctl_request *r) {
                      "threshold", json_object_get(safe, "threshold"), "owners",
                      json_object_get(safe, "owners"), "issued", (json_int_t)r->issued_unix_ms,
                      "until", (json_int_t)r->until_unix_s, "texts", r->items);
+}
+
+/* A node would accept a postdated text later, when it overrides the changes made meanwhile. DENIED. */
+static RC check_dates(const struct ctl_request *r, struct span operation, const char *details) {
+    static const char label[] = ":issued=";
+    const uint64_t latest_unix_s = clock_unix_ms() / 1000 + SKEW_S;
+    const bool is_permission = span_equal(operation, SPAN_LIT("BackupPermission")) ||
+                               span_equal(operation, SPAN_LIT("AppPermission")) ||
+                               span_equal(operation, SPAN_LIT("ClusterPermission"));
+    ENSURE(r->until_unix_s <= latest_unix_s + (is_permission ? PERMISSION_S_MAX : PASS_S_MAX),
+           DENIED);
+    for (const char *at = strstr(details, label); at != NULL; at = strstr(at + 1, label)) {
+        ENSURE(strtoull(at + strlen(label), NULL, 10) / 1000 <= latest_unix_s, DENIED);
+    }
+    return OK;
 }
 
 /* Accepts only NovaKMS:OPERATION:VERSION:CHAIN:KMSREGISTRY:..., so that a file cannot obtain a signature of a
@@ -50,8 +69,11 @@ static RC check_text(const struct ctl_request *r, const char *text, uint64_t *ch
     TRY(wallet_parse(fields[4], &registry));
     const char *last = strrchr(text, ':');
     (void)snprintf(until, sizeof(until), "%" PRIu64, r->until_unix_s);
-    ENSURE(r->until_unix_s == 0 || strcmp(last == NULL ? text : last + 1, until) == 0, MALFORMED);
-    return OK;
+    if (span_equal(fields[1], SPAN_LIT("Resume"))) { /* The only text without an expiry. */
+        return r->until_unix_s == 0 ? OK : ERR(MALFORMED);
+    }
+    ENSURE(r->until_unix_s != 0 && strcmp(last == NULL ? text : last + 1, until) == 0, MALFORMED);
+    return check_dates(r, fields[1], text);
 }
 
 static RC read_item(struct ctl_request *r, json_t *item) {
@@ -126,7 +148,14 @@ enum ctl_exit ctl_request_read(struct ctl_request *r, const char *path) {
     if (!ctl_input_init(&input, path, "a request", FILE_BYTES_MAX)) {
         return CTL_USAGE;
     }
-    if (parse(r, (struct span){ input.bytes, input.len }).err != E_OK) {
+    const enum err verdict = parse(r, (struct span){ input.bytes, input.len }).err;
+    if (verdict == E_DENIED) {
+        ctl_complain("%s is dated in the future or expires too late, so it was altered, or a clock "
+                     "is wrong. Make a new request.",
+                     input.name);
+        return CTL_USAGE;
+    }
+    if (verdict != E_OK) {
         ctl_complain("%s is damaged, or is not a file that --request has written.", input.name);
         return CTL_USAGE;
     }

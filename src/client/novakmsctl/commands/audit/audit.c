@@ -26,7 +26,9 @@
 #define INCARNATION_BYTES 16u
 /* A read is no snapshot. If a segment is closed or deleted meanwhile, the read can have a gap. */
 #define ATTEMPT_COUNT_MAX 3u
+/* A signature lasts an hour. A signing program may need a person, so it runs as rarely as possible. */
 #define RESIGN_MS 600000u
+#define RESIGN_PROGRAM_MS 3300000u
 #define MAGIC_LEN (sizeof(AUDIT_EXPORT_MAGIC) - 1)
 
 struct session {
@@ -393,7 +395,8 @@ static enum ctl_exit follow(struct session *s) {
         }
         code = output(s);
         if (code == CTL_DONE && ctl_signs_here(s->o) &&
-            clock_mono_ms() - signed_at_ms > RESIGN_MS) {
+            clock_mono_ms() - signed_at_ms >
+                (s->o->sign_with[0] != NULL ? RESIGN_PROGRAM_MS : RESIGN_MS)) {
             signed_at_ms = clock_mono_ms();
             (void)authorize(s, &code);
         }

@@ -106,7 +106,10 @@ static void attest(const struct ctl_options *o, const struct ctl_node *from,
                                      ? TOPIC_ATTESTATION_FAILED
                                      : TOPIC_ATTESTATION_MISSING;
     node->verdicts[topic] = findings.code == CTL_DONE ? CTL_PASSES : CTL_FAILS;
-    node->traits |= findings.code == CTL_DONE || s->ignores[topic] ? IS_TRUSTED : 0U;
+    /* attestation-missing alone accepts an old release, and must not disown a node whose state is unknown. */
+    const bool is_accepted = s->ignores[topic] && (s->ignores[TOPIC_ATTESTATION_FAILED] ||
+                                                   !ctl_instance_is(node, IS_OPAQUE, 0));
+    node->traits |= findings.code == CTL_DONE || is_accepted ? IS_TRUSTED : 0U;
 }
 
 static void note_node(const struct ctl_node *from, const struct wallet *kms_registry,

@@ -580,10 +580,10 @@ static bool sign_resume(const struct ctl_options *given, const struct ctl_nodes 
         o.where.identity = NULL;
         o.where.dev_dir = NULL;
     }
-    if (!o.json && (ctl_signs_later(&o) || ctl_signs_here(&o))) {
+    if (!o.json && (ctl_signs_later(&o) || ctl_adds_signature(&o))) {
         explain_loss(nodes, state);
     }
-    if (ctl_signs_here(&o) && !o.yes &&
+    if (ctl_adds_signature(&o) && !o.yes &&
         !ctl_input_confirm("Accept the loss of data?", "nothing was changed")) {
         *code = CTL_OTHER;
         return false;

@@ -62,7 +62,7 @@ static bool sign(struct request *r, enum ctl_exit *code) {
 /* Returns true if the request's fields are set. A signature that was made elsewhere is confirmation enough. */
 static bool authorize(struct request *r, const char *question, enum ctl_exit *code) {
     const bool is_development = r->state->view->is_development;
-    const bool asks = is_development ? r->o->signature == NULL : ctl_signs_here(r->o);
+    const bool asks = is_development ? r->o->signature == NULL : ctl_adds_signature(r->o);
     r->scope_field = ctl_request_text("");
     *code = CTL_DONE;
     if (asks && !r->o->yes && !ctl_input_confirm(question, "nothing was changed")) {
