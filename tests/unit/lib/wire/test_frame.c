@@ -316,15 +316,15 @@ static void test_write_ok(void **state) {
 
 static void test_causes_of_released_nodes(void **state) {
     (void)state;
-    static const char *const rows[][2] = {
+    static const char *const cases[][2] = {
         { "", "" },
         { "the node is starting", "not_ready" },
         { "the node's membership is not known: timeout", "chain_unknown" },
         { "the master secret's hash on chain is not known", "chain_unknown" },
         { "0x12: approval is on: waiting for 2 custodians", "approval_required" },
     };
-    for (size_t i = 0; i < TEST_ROWS(rows); i++) {
-        assert_string_equal(released_cause(rows[i][0]), rows[i][1]);
+    for (size_t i = 0; i < TEST_ROWS(cases); i++) {
+        assert_string_equal(released_cause(cases[i][0]), cases[i][1]);
     }
 }
 
