@@ -238,6 +238,20 @@ def test_rotations_change_nothing_until_a_version_is_disabled(make_node: Any) ->
         belongings.check(port)
 
 
+def test_a_key_id_selects_its_version(make_node: Any) -> None:
+    with Agent("--dev-dir", make_node().dir, *OPTIONS) as agent:
+        port = Port(agent)
+        for _ in range(2):
+            agent.call("KeyService/RotateKey", name="wallet")
+        for child in "", "#alice":
+            expected = agent.call("KeyService/GetPublicKey", name="wallet" + child, version=2).public_key
+            public = port.call("GetPublicKey", KeyId="wallet:2" + child)["PublicKey"]
+            assert public[-65:] == expected
+            signature = port.call("Sign", **{**SIGN, "KeyId": "wallet:2" + child})["Signature"]
+            key: Any = serialization.load_der_public_key(public)
+            key.verify(signature, SIGN["Message"], ec.ECDSA(hashes.SHA256()))
+
+
 def test_the_rate_limit_throttles(make_node: Any) -> None:
     with Agent("--dev-dir", make_node(RATE_LIMIT_PER_MINUTE=10).dir, "--timeout=3s", *OPTIONS) as agent:
         port = Port(agent)
@@ -335,6 +349,11 @@ def losing_data(tap: Tap) -> Iterator[None]:
     tap.node = node
 
 
+def becomes_invalid(port: Port, operation: str, body: object) -> None:
+    eventually(f"{operation} of {body} is refused",
+               lambda: port.post(operation, body)[1].get("__type") == "KMSInvalidStateException")
+
+
 def test_lost_keys_are_created_again_as_they_were(make_node: Any) -> None:
     node, belongings = make_node(), aws_port.Belongings()
     key = "--dev-dir", node.dir, "key"
@@ -403,8 +422,63 @@ def test_children_of_another_master_secret_are_refused(make_node: Any) -> None:
             run("--dev-dir", node.dir, "key", "create", "wallet", "--type", "secp256k1")
             agent.kill()
         agent.logged("waiting for --key wallet: .*another public key")
-        eventually("the child is refused", lambda: "KMSInvalidState" in str(
-            port.post("GetPublicKey", {"KeyId": "wallet#alice"})))
+        becomes_invalid(port, "GetPublicKey", {"KeyId": "wallet#alice"})
+
+
+def test_a_disabled_version_1_does_not_hide_another_master_secret(make_node: Any) -> None:
+    node = make_node(MASTER_SECRET_HEX="a5" * 32)
+    dev = "--dev-dir", node.dir
+
+    def create(name: str, *words: str) -> None:
+        run(*dev, "key", "create", name, "--type", "secp256k1", *words)
+        run(*dev, "key", "rotate", name)
+
+    names = "unpinned", "pinned", "published"
+    requests = [{**SIGN, "KeyId": name + ":2#alice"} for name in names]
+    for name in names:
+        create(name)
+    public_key = run(*dev, "public-key", "unpinned", "--version", 1, "--format", "hex").stdout.strip()
+    run(*dev, "key", "disable", "unpinned", "--version", 1)
+    with tapped(node, "--aws-kms-port=0", f"--key=unpinned=secp256k1,public-key={public_key}",
+                "--key=pinned=secp256k1", "--key=published=secp256k1") as (tap, agent):
+        port = Port(agent)
+        signed = [port.call("Sign", **request) for request in requests]
+        node.env["MASTER_SECRET_HEX"] = "5a" * 32
+        with losing_data(tap):
+            create("unpinned")
+            create("pinned")
+            create("published", "--public")  # CreateKey fails before it compares public keys.
+            for name in names[1:]:
+                run(*dev, "key", "disable", name, "--version", 1)
+            agent.kill()
+        for request in requests:
+            becomes_invalid(port, "Sign", request)
+        node.env["MASTER_SECRET_HEX"] = "a5" * 32
+        with losing_data(tap):
+            for name in names:
+                create(name)
+        eventually("the keys are back", lambda: [port.post("Sign", r)[1] for r in requests] == signed)
+
+
+def test_another_type_or_a_cipher_of_another_generation_is_refused(make_node: Any) -> None:
+    node = make_node()
+    with tapped(node, "--key=notes=xaes-256-gcm", *OPTIONS) as (tap, agent):
+        port = Port(agent)
+        blob = port.call("Encrypt", **ENCRYPT)["CiphertextBlob"]
+        with losing_data(tap):
+            run("--dev-dir", node.dir, "rotate", "--yes")
+            for name, kind in (("cards", "xaes-256-gcm"), ("notes", "p256"), ("wallet", "xaes-256-gcm"),
+                               ("tokens", "ed25519")):
+                run("--dev-dir", node.dir, "key", "create", name, "--type", kind)
+        becomes_invalid(port, "Decrypt", {"CiphertextBlob": blob})
+        for name in "cards", "cards#alice", "notes":
+            becomes_invalid(port, "Encrypt", {**ENCRYPT, "KeyId": name})
+        for name in "wallet", "tokens":
+            becomes_invalid(port, "Sign", {**SIGN, "KeyId": name})
+        assert agent.call("KeyService/Decrypt", name="cards@0", ciphertext=blob[7:]).plaintext == b"x"
+    option = "--key=cards=xaes-256-gcm,generation=1"
+    with Agent("--dev-dir", node.dir, "--aws-kms-port=0", option) as new:
+        Port(new).call("Encrypt", **ENCRYPT)
 
 
 def test_another_master_secret_is_noticed_before_the_name_exists_again(make_node: Any) -> None:

@@ -66,7 +66,7 @@ static const char *error_type_of(const struct job *job, const struct status *why
         [STATUS_PERMISSION_DENIED] = "AccessDeniedException",
         [STATUS_UNAUTHENTICATED] = "AccessDeniedException",
         [STATUS_RESOURCE_EXHAUSTED] = "ThrottlingException",
-        /* The other cause is a wrong type of key, which aws_request_fit has ruled out. */
+        /* The other cause is a wrong type of key, which aws_request_fit and finish handle. */
         [STATUS_FAILED_PRECONDITION] = "DisabledException",
         [STATUS_UNIMPLEMENTED] = "UnsupportedOperationException",
     };
@@ -134,6 +134,13 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
     return OK;
 }
 
+static RC fail_changed(const struct job *job, struct aws_error *error) {
+    agent_creation_check(job->creation, job->key); /* The right key may have returned. */
+    return AWS_FAIL(error, "KMSInvalidState",
+                    "the key no longer has the type, generation or public key that it had at "
+                    "startup; see agent.key in the agent's log");
+}
+
 /* After a loss of data, another key may have been created under the name while this agent was running. */
 static RC check_key(const struct job *job, const struct aws_result *result,
                     struct aws_error *error) {
@@ -150,8 +157,7 @@ static RC check_key(const struct job *job, const struct aws_result *result,
                   span_equal(result->public_key, expected);
     }
     if (!is_same) {
-        return AWS_FAIL(error, "KMSInvalidState",
-                        "the key no longer has the type or the public key that it had at startup");
+        return fail_changed(job, error);
     }
     return OK;
 }
@@ -159,6 +165,14 @@ static RC check_key(const struct job *job, const struct aws_result *result,
 static RC finish(const struct job *job, const struct agent_outcome *outcome,
                  struct aws_error *error) {
     if (outcome->answer == NULL) {
+        /* A key of another type or generation causes these codes too. */
+        if (outcome->why.code == STATUS_INVALID_ARGUMENT ||
+            outcome->why.code == STATUS_FAILED_PRECONDITION) {
+            if (agent_creation_is_foreign(job->creation, job->key)) {
+                return fail_changed(job, error);
+            }
+            agent_creation_check(job->creation, job->key);
+        }
         *error = (struct aws_error){ error_type_of(job, &outcome->why), outcome->why };
         return ERR(UNAVAILABLE);
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks the keys that are due, in rounds and one call at a time (creation.h). A check has up to three steps:
  * FIND keeps a lost key from being created unless it is pinned and enabled, CREATE calls CreateKey, and READ pins a
- * key pair. If CREATE finds another key, COMPARE checks whether the pinned one can still be derived. */
+ * key pair. If CREATE finds another key, that key is foreign, unless COMPARE can still derive the pinned key pair. */
 #include "agent/creation.h"
 
 #include <inttypes.h>
@@ -116,15 +116,17 @@ static RC note_response(struct agent_creation *creation, const void *answer) {
     return OK;
 }
 
-static void note_failure(struct agent_creation *creation, struct status *why) {
+/* Returns true if the next call needs no pause, because it is not a retry. */
+static bool note_failure(struct agent_creation *creation, struct status *why) {
     const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
                           why->code == STATUS_FAILED_PRECONDITION;
     if (creation->step == AGENT_KEY_COMPARE) { /* CREATE has logged the cause. */
-        if (why->code == STATUS_NOT_FOUND) {   /* No other key was in the way of the pinned one. */
+        /* Even UNAVAILABLE counts: a cluster that has started over may lack the pinned generation. */
+        if (why->code != STATUS_RESOURCE_EXHAUSTED) {
             atomic_store(&current_pin(creation)->is_foreign, true);
         }
         next_key(creation, !is_final);
-        return;
+        return is_final;
     }
     if (creation->step == AGENT_KEY_FIND && why->code == STATUS_NOT_FOUND) {
         status_set(why, STATUS_NOT_FOUND,
@@ -138,15 +140,19 @@ static void note_failure(struct agent_creation *creation, struct status *why) {
         LOG(WARN, "agent.key", "waiting for %s",
             text_escape(span_str(why->text), line, sizeof(line)));
     }
-    if (is_final && creation->step == AGENT_KEY_CREATE && has_started(creation) &&
-        current_pin(creation)->key.public_key_len > 0) {
-        creation->step = AGENT_KEY_COMPARE;
-        return;
+    if (!has_started(creation)) {
+        creation->step = AGENT_KEY_FIND;
+        return false;
     }
-    creation->step = AGENT_KEY_FIND;
-    if (has_started(creation)) { /* One key must not block the others. */
-        next_key(creation, !is_final);
+    if (is_final && creation->step == AGENT_KEY_CREATE) {
+        if (why->code == STATUS_ALREADY_EXISTS && current_pin(creation)->key.public_key_len > 0) {
+            creation->step = AGENT_KEY_COMPARE;
+            return true;
+        }
+        atomic_store(&current_pin(creation)->is_foreign, true);
     }
+    next_key(creation, !is_final); /* One key must not block the others. */
+    return is_final;
 }
 
 static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
@@ -156,13 +162,13 @@ static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
     if (outcome->answer != NULL) {
         rc = note_response(creation, outcome->answer);
     }
+    uint64_t pause_ms = 0;
     if (rc.err != E_OK) {
         struct status why = outcome->why;
         status_complete(&why, rc);
-        note_failure(creation, &why);
+        pause_ms = note_failure(creation, &why) ? 0 : PAUSE_MS;
     }
-    (void)uv_timer_start(&creation->timer, ask,
-                         rc.err == E_OK || creation->step == AGENT_KEY_COMPARE ? 0 : PAUSE_MS, 0);
+    (void)uv_timer_start(&creation->timer, ask, pause_ms, 0);
 }
 
 /* Fills creation->request for the current step, and returns its method. */

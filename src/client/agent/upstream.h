@@ -19,8 +19,7 @@ struct agent_pin {
     atomic_bool is_set; /* key is valid, and never changes again. */
     /* As of the last check: */
     atomic_bool is_disabled; /* Version 1 may have leaked, so it must not be created again. */
-    atomic_bool
-        is_foreign; /* The generation gives another public key: the master secret is another. */
+    atomic_bool is_foreign;  /* See agent_creation_is_foreign. */
 };
 
 /* What survives a restart of the agent, in memory shared with the parent. Not secret. */
