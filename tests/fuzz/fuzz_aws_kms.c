@@ -3,6 +3,7 @@
  * X-Amz-Target header, a newline and the body. */
 #include "aws_kms/blob.h"
 #include "aws_kms/response.h"
+#include "base/hex.h"
 #include "base/secret_json.h"
 #include "base/text.h"
 #include "fuzz.h"
@@ -34,9 +35,26 @@ static void try_key_id(struct span input) {
     }
 }
 
+/* Returns the curve's generator, because Verify parses a signature only if the public key is valid. */
+static struct span public_key_of(enum named_key_type type,
+                                 uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX]) {
+    static const char *const generators[NAMED_KEY_AGE + 1] = {
+        [NAMED_KEY_SECP256K1] = "0479be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"
+                                "483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8",
+        [NAMED_KEY_P256] = "046b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296"
+                           "4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5",
+        [NAMED_KEY_ED25519] = "5866666666666666666666666666666666666666666666666666666666666666",
+    };
+    const size_t len = named_key_public_len(type);
+    if (generators[type] != NULL) {
+        ASSERT(hex_decode(span_str(generators[type]), bytes, len).err == E_OK);
+    }
+    return (struct span){ bytes, len };
+}
+
 static RC serve(struct span input, enum named_key_type type, struct arena *arena, struct span *out,
                 struct aws_error *error) {
-    static const uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 4 };
+    uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 0 };
     const struct span body = text_find(input, "\n");
     const struct span target = { input.ptr, input.len - body.len };
     struct aws_request request = { .arena = arena,
@@ -51,7 +69,7 @@ static RC serve(struct span input, enum named_key_type type, struct arena *arena
                                        .plaintext = request.input,
                                        .ciphertext = request.input,
                                        .signature = { bytes, 64 },
-                                       .public_key = { bytes, named_key_public_len(type) },
+                                       .public_key = public_key_of(type, bytes),
                                        .newest_version = 2 };
     return aws_response_write(&request, &result, out, error);
 }
@@ -67,7 +85,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         struct aws_error error = { 0 };
         struct span response = SPAN_EMPTY;
         const struct rc rc = serve(input, (enum named_key_type)type, &arena, &response, &error);
-        ASSERT(rc.err != E_NOMEM); /* Every response fits its buffer. */
+        ASSERT(rc.err != E_NOMEM);  /* Every response fits its buffer. */
+        ASSERT(rc.err != E_CRYPTO); /* Every public key is valid. */
         if (rc.err != E_OK) {
             response = aws_response_error(&error, buffer);
         }

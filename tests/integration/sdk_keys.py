@@ -257,8 +257,9 @@ def check_child_keys(app: App) -> None:
     assert app.error("Signer", "users#a", version=0) == INVALID_ARGUMENT
     note = app.ok("Encrypt", "notes#a", plaintext=b"hello")["ciphertext"]
     assert decoded(app.ok("Decrypt", "notes#a", ciphertext=note)["plaintext"]) == b"hello"
-    for context in "b", "", "a\0", "a\n", "a:1", "a#", "é", "x" * 255:
-        assert app.error("Decrypt", "notes#" + context, ciphertext=note) == INVALID_ARGUMENT
+    assert app.error("Decrypt", "notes#b", ciphertext=note) == INVALID_ARGUMENT
+    for context in "", "a\0", "a\n", "a:1", "a#", "é", "x" * 255:
+        assert app.error("Encrypt", "notes#" + context, plaintext=b"hello") == INVALID_ARGUMENT
 
 
 CHECKS = [check_the_life_of_a_key, check_encryption, check_stock_age_encrypts_to_the_app,

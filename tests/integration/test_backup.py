@@ -83,8 +83,8 @@ def sign(chain: Chain, shown: str) -> str:
     return str(chain.rpc("eth_sign", chain.owner, "0x" + text.encode().hex()))
 
 
-def check_aws_keys(cluster: Cluster, node: LiveNode, directory: pathlib.Path) -> None:
-    """The first call creates two named keys. Each call rotates both."""
+def check_aws_keys(cluster: Cluster, node: LiveNode, directory: pathlib.Path, version: int) -> None:
+    """Rotates two named keys, which must have this version. The agent creates missing keys."""
     identity = directory / "app.key"
     identity.touch(0o600)
     identity.write_text(cluster.caller.key.hex())
@@ -94,7 +94,7 @@ def check_aws_keys(cluster: Cluster, node: LiveNode, directory: pathlib.Path) ->
         port = aws_port.Port(agent)
         BELONGINGS.check(port)
         for name in "cards", "wallet":
-            agent.call("KeyService/RotateKey", name=name)
+            assert agent.call("KeyService/RotateKey", name=name).key.newest_version == version + 1
         BELONGINGS.check(port)
 
 
@@ -134,7 +134,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
             kms.call("Put", key=name, value=value)
         kms.call("Delete", key=b"key-0")
         kms.call("Put", key=WALLET_KEY, value=b"the backup's wallet")
-        check_aws_keys(cluster, node, tmp_path_factory.mktemp("app"))
+        check_aws_keys(cluster, node, tmp_path_factory.mktemp("app"), version=1)
         key, wallet = taker
         file = directory / "backup"
         shown = ctl(node, "permit", wallet, "--ttl", "30d").stdout
@@ -274,7 +274,7 @@ def test_a_wallet_deleted_just_after_a_recovery_is_restored(chain: Chain, cluste
 
 def test_aws_kms_clients_keep_addresses_and_blobs(cluster: Cluster, tmp_path: pathlib.Path) -> None:
     assert BELONGINGS.blobs
-    check_aws_keys(cluster, cluster.nodes[1], tmp_path)
+    check_aws_keys(cluster, cluster.nodes[1], tmp_path, version=2)
 
 
 def test_a_signature_works_on_one_node_only(chain: Chain, cluster: Cluster,

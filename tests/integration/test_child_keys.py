@@ -193,7 +193,7 @@ def test_release_0_2_refuses_a_child_and_the_client_moves_on(tmp_path: pathlib.P
         with Agent("--dev-dir", old.dir, *aws_port.OPTIONS) as agent:
             port = aws_port.Port(agent)
             port.call("Sign", KeyId="wallet", Message=b"m", SigningAlgorithm="ECDSA_SHA_256")
-            assert port.post("GetPublicKey", {"KeyId": "wallet#a"})[0] != 200
+            assert port.error("GetPublicKey", {"KeyId": "wallet#a"}) == "UnsupportedOperation"
 
         def sign(name: str, *nodes: Node) -> Any:
             servers = "--server", ",".join(f"127.0.0.1:{node.rpc[1]}" for node in nodes)
