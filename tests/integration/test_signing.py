@@ -279,6 +279,9 @@ def test_a_safe_rotates_with_a_transaction_file(site: Site) -> None:
         return json.loads(site.ctl("rotate", "--status", "--json", "--safe-file", batch).stdout)
 
     eventually("a rotation can start", lambda: status()["state"] == "idle", every_s=0.3)
+    site.ctl("rotate", "--request", "unsigned")
+    assert "nothing was changed" in site.ctl(
+        "rotate", "--submit", "unsigned", *site.owners, code=OTHER).stderr
     site.collect("rotate", "--json", "--safe-file", batch)
     assert not batch.exists()
     site.fetch()

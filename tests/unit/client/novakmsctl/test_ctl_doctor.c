@@ -120,6 +120,10 @@ CHANGE(no_pages, n->traits &= ~(unsigned)HAS_PAGES; n->verdicts[TOPIC_NO_PAGES] 
 CHANGE(stale, n->verdicts[TOPIC_CHAIN_STALE] = CTL_FAILS)
 CHANGE(slow, stale(n); survey.ignores[TOPIC_CHAIN_STALE] = true)
 CHANGE(old_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->version_id == 1 ? CTL_FAILS : CTL_PASSES)
+CHANGE(third_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->id == 3 ? CTL_FAILS : CTL_PASSES)
+CHANGE(old_release, survey.ignores[TOPIC_ATTESTATION_MISSING] = true;
+       ctl_note_attestation(&survey, n->id - 1, TOPIC_ATTESTATION_MISSING, false))
+CHANGE(any_code, survey.ignores[TOPIC_ATTESTATION_FAILED] = true; old_release(n))
 CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
 CHANGE(former, n->verdicts[TOPIC_FORMER_SECRET] = CTL_FAILS)
 CHANGE(rotating, n->verdicts[TOPIC_ROTATION] = CTL_FAILS)
@@ -188,6 +192,8 @@ static struct row {
     { RECOVER, "E", "1Jk 1H 1H", NULL, "no-node-serves recovery" },
     { RECOVER, "RE", "1O 2H 2H", NULL, "no-node-serves recovery" },
     { RECOVER, "RE", "1O 2H 2H", disowned, "awaiting-restore restore" },
+    { RECOVER, "RE", "1O 2H 2H", old_release, "no-node-serves recovery" },
+    { RECOVER, "RE", "1O 2H 2H", any_code, "awaiting-restore restore" },
     { RECOVER, "E", "1W 1H 1H", NULL, "node-out-of-service recovery" },
     { RECOVER, "E", "1g 1C 1C 1C", misfit, "awaiting-shares recovery recovery" },
     { RECOVER, "E", "1g", wrong_app, "contract-mismatch" },
@@ -231,6 +237,8 @@ static struct row {
     { TO_2, "EE", "1W 1W 1W", slow, "deploy anchor" },
     { TO_2, "EE", SIX, slow, "wait" },
     { TO_2, "EE", SIX, old_slow, "stop stop:1 stop:2" },
+    { TO_2, "EE", SIX, third_slow, "stop stop:3" },
+    { FIX_2, "EE", "1W 1W 2W 2W 2W", third_slow, "wait" },
     { TO_2, "EE", SIX, lagging, "wait" },
     { TO_2, "EE", SIX, former, "former-secret status" },
     { TO_2, "EE", SIX, forged, "attestation-failed verify" },

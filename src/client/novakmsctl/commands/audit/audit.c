@@ -372,6 +372,7 @@ static enum ctl_exit fail_read(const struct session *s, struct rc rc) {
 static enum ctl_exit follow(struct session *s) {
     enum ctl_exit code = CTL_DONE;
     uint64_t signed_at_ms = clock_mono_ms();
+    const uint64_t resign_ms = s->o->sign_with[0] != NULL ? RESIGN_PROGRAM_MS : RESIGN_MS;
     bool is_waiting = false;
     s->verifier.cfg.allows_partial = true;
     while (code == CTL_DONE) {
@@ -389,14 +390,14 @@ static enum ctl_exit follow(struct session *s) {
             ctl_warn("no node responds; waiting.");
         }
         is_waiting = is_transient;
-        if (rc.err != E_OK) {
+        const uint64_t age_ms = ctl_signs_here(s->o) ? clock_mono_ms() - signed_at_ms : 0;
+        const bool may_have_expired = is_denied(s) && age_ms > RESIGN_MS; /* As after an outage. */
+        if (rc.err != E_OK && !may_have_expired) {
             code = is_transient ? CTL_DONE : fail_read(s, rc);
             continue;
         }
-        code = output(s);
-        if (code == CTL_DONE && ctl_signs_here(s->o) &&
-            clock_mono_ms() - signed_at_ms >
-                (s->o->sign_with[0] != NULL ? RESIGN_PROGRAM_MS : RESIGN_MS)) {
+        code = rc.err == E_OK ? output(s) : CTL_DONE;
+        if (code == CTL_DONE && (may_have_expired || age_ms > resign_ms)) {
             signed_at_ms = clock_mono_ms();
             (void)authorize(s, &code);
         }

@@ -114,7 +114,9 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
         tally = waiting.has[i] ? strrchr(s->at[i].reason, ':') : NULL;
     }
     struct ctl_item *item =
-        ctl_report_add(r, TOPIC_UNAPPROVED, &waiting, "Version %" PRIu64 " is not admitted%s.",
+        ctl_report_add(r, TOPIC_UNAPPROVED, &waiting,
+                       "Version %" PRIu64
+                       " is not admitted%s. `recovery status` has each instance's whole reason.",
                        version_id, tally != NULL ? tally : "");
     ctl_item_advise(item,
                     "If you did not enroll it, find out who did. Approved code gets every key.");

@@ -94,10 +94,7 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
 static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
                                bool assumes_saved) {
     const struct ctl_instance *node = &s->at[idx];
-    struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
-    if (s->ignores[TOPIC_CHAIN_STALE]) {
-        keepers = ctl_set_without(keepers, ctl_failing(s, TOPIC_CHAIN_STALE));
-    }
+    const struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
     if (ctl_instance_is(node, IS_GONE, IS_RUNNING | IS_HEARD)) {
         return NULL;
     }
@@ -116,6 +113,12 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
     }
     if (!ctl_instance_is(node, IS_RUNNING, IS_OPAQUE)) {
         return "the state of one of them is unknown, so it may hold the only copy of some data";
+    }
+    /* Stale nodes may soon leave service, so they go first, and only if a fresh node stays. */
+    const unsigned fresh_count = ctl_set_without(keepers, ctl_failing(s, TOPIC_CHAIN_STALE)).count;
+    if (s->ignores[TOPIC_CHAIN_STALE] && fresh_count < keepers.count &&
+        (fresh_count == 0 || node->verdicts[TOPIC_CHAIN_STALE] != CTL_FAILS)) {
+        return "nodes would stay whose reads of the chain are overdue";
     }
     if (node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS && !s->ignores[TOPIC_FORMER_SECRET]) {
         return "that could cost the last copy of a former master secret (--ignore former-secret "

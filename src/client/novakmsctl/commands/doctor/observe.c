@@ -89,7 +89,7 @@ static void note_inventory(const struct chain_inventory *inventory, struct ctl_s
 
 static void attest(const struct ctl_options *o, const struct ctl_node *from,
                    const struct chain_inventory *inventory, struct ctl_survey *s, size_t idx) {
-    struct ctl_instance *node = &s->at[idx];
+    const struct ctl_instance *node = &s->at[idx];
     struct ctl_registration registration = { .instance = inventory->active.at[idx],
                                              .is_on_chain = true };
     struct ctl_findings findings;
@@ -105,11 +105,7 @@ static void attest(const struct ctl_options *o, const struct ctl_node *from,
     const enum ctl_topic topic = from->evidence->absence.code == STATUS_OK
                                      ? TOPIC_ATTESTATION_FAILED
                                      : TOPIC_ATTESTATION_MISSING;
-    node->verdicts[topic] = findings.code == CTL_DONE ? CTL_PASSES : CTL_FAILS;
-    /* attestation-missing alone accepts an old release, and must not disown a node whose state is unknown. */
-    const bool is_accepted = s->ignores[topic] && (s->ignores[TOPIC_ATTESTATION_FAILED] ||
-                                                   !ctl_instance_is(node, IS_OPAQUE, 0));
-    node->traits |= findings.code == CTL_DONE || is_accepted ? IS_TRUSTED : 0U;
+    ctl_note_attestation(s, idx, topic, findings.code == CTL_DONE);
 }
 
 static void note_node(const struct ctl_node *from, const struct wallet *kms_registry,

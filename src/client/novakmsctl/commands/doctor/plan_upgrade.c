@@ -174,7 +174,13 @@ static bool check_new_nodes(const struct plan *p) {
             return true;
         }
     }
-    return false;
+    const struct ctl_set stale = ctl_set_without(ctl_failing(p->s, TOPIC_CHAIN_STALE), p->old);
+    if (stale.count > 0) {
+        ctl_item_advise(ctl_report_add(p->r, TOPIC_WAIT, &stale,
+                                       "These new nodes' reads of the chain are overdue."),
+                        "Leave all nodes running, and fix the light client's upstream servers.");
+    }
+    return stale.count > 0;
 }
 
 /* Without any report of the backup, only a release that has none may go on. */

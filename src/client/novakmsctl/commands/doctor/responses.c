@@ -86,6 +86,15 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
     }
 }
 
+void ctl_note_attestation(struct ctl_survey *s, size_t idx, enum ctl_topic topic, bool passes) {
+    struct ctl_instance *node = &s->at[idx];
+    /* attestation-missing alone accepts an old release, and must not disown a node whose state is unknown. */
+    const bool is_accepted = s->ignores[topic] && (s->ignores[TOPIC_ATTESTATION_FAILED] ||
+                                                   !ctl_instance_is(node, IS_OPAQUE, 0));
+    judge(node, topic, !passes);
+    mark(node, IS_TRUSTED, passes || is_accepted);
+}
+
 void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStatusResponse *status,
                     const Novakms__V1__GetRecoveryResponse *recovery,
                     const struct wallet *kms_registry) {

@@ -19,3 +19,6 @@ void ctl_note_pages(struct ctl_survey *s, size_t idx, struct span status, struct
  * instance. */
 void ctl_note_generations(struct ctl_survey *s,
                           const Novakms__V1__GetRotationResponse *const views[]);
+/* Notes the check of a running instance's code. `topic` is ATTESTATION_MISSING if it sent no document, and
+ * otherwise ATTESTATION_FAILED. */
+void ctl_note_attestation(struct ctl_survey *s, size_t idx, enum ctl_topic topic, bool passes);
