@@ -125,6 +125,9 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
         ctl_item_advise(item, "To withdraw it instead, run `upgrade %" PRIu64 "`.", serving_id);
     }
     ctl_item_accept_code(item, "approve", " --identity key.txt");
+    ctl_item_advise(
+        item,
+        "Those who have a share add --text with its newest text, which rules out another cluster.");
     return true;
 }
 
@@ -186,6 +189,10 @@ bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r) {
                              "The last backup is more than %" PRIu64 " h old.",
                              (s->now_unix_s - node->backup_unix_s) / 3600);
     ctl_item_advise(item, "Take a backup on the backup machine, and check its schedule.");
+    if (node->backup_unix_s == 0) {
+        ctl_item_advise(
+            item, "Step 6 of docs/operators/deployment.md creates the key and the permission.");
+    }
     ctl_item_backup(item);
     return true;
 }

@@ -136,6 +136,9 @@ static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
         const struct ctl_transaction tx = transaction_of(o, s, item->changes[i]);
         ctl_transaction_print(stdout, &tx);
     }
+    if (item->change_count > 0 && o->safe_file == NULL) {
+        printf("If the owner is a Safe, repeat this command with --safe-file FILE.\n\n");
+    }
 }
 
 /* ---- JSON. NULL means that memory is exhausted, and spreads to the whole object. ---- */
