@@ -426,7 +426,7 @@ void h2_work(struct h2 *h2) {
  * the connection. */
 static RC read_frames(struct h2 *h2, struct reader *in, const char **why) {
     const struct reader all = *in;
-    struct rc rc = OK;
+    struct rc rc;
     do {
         rc = h2_guard_pass(&h2->guard, in, why);
     } while (rc.err == E_OK && h2->guard.ignored_len == 0 && all.len - in->len < BATCH_BYTES);
