@@ -8,6 +8,7 @@
 
 #include "novakmsctl/commands/doctor/shell.h"
 #include "novakmsctl/common/anchor.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/transaction.h"
 
@@ -136,7 +137,8 @@ static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
         const struct ctl_transaction tx = transaction_of(o, s, item->changes[i]);
         ctl_transaction_print(stdout, &tx);
     }
-    if (item->change_count > 0 && o->safe_file == NULL) {
+    if (item->change_count > 0 && o->safe_file == NULL &&
+        ctl_command_use(o->command, "safe-file") != NULL) {
         printf("If the owner is a Safe, repeat this command with --safe-file FILE.\n\n");
     }
 }
