@@ -81,11 +81,13 @@ def contents(cluster: Cluster, node: LiveNode) -> dict[bytes, bytes] | None:
 
 def rotate(cluster: Cluster, node: LiveNode, owner: tuple[pathlib.Path, str]) -> None:
     """Rotates the master secret of a cluster of one node."""
-    def transaction() -> object:
-        return json.loads(ctl(node, "rotate", "--json", "--status")).get("transaction")
+    def status(field: str) -> object:
+        return json.loads(ctl(node, "rotate", "--json", "--status")).get(field)
 
+    # The rotator reads the list of members later than the node starts to serve.
+    node.eventually("a rotation can start", lambda: status("state") == "idle")
     ctl(node, "rotate", "--json", "--yes", "--identity", owner[0])
-    call = node.eventually("the generation is ready", transaction)
+    call = node.eventually("the generation is ready", lambda: status("transaction"))
     cluster.chain.wait(cluster.chain.rpc("eth_sendTransaction",
                                          {"from": owner[1], "to": call["to"], "data": call["data"]}))
     with node.connect_known(cluster.caller) as kms:
