@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from devnet_chain import KMS_APP_ID
+from devnet_chain import KMS_APP_ID, SAMPLE_APP_ID
 from harness import ROOT, eventually
 from test_anchor import await_reason, edit, without
 from test_approval import NOBODY
@@ -60,7 +60,7 @@ def user(world, tmp_path):
 def test_init_needs_one_address_and_replaces_no_file(world, user):
     state = world.cluster.net.state
     start = "--kms-generations", state["kms_generations"]
-    user.init(*start)
+    assert "check app" not in user.init(*start).stderr
     assert "exists" in user.init("--kms-registry", state["kms_registry"], code=1).stderr
     assert user.file.read_text() == user.text
     user.file.unlink()
@@ -75,6 +75,15 @@ def test_init_needs_one_address_and_replaces_no_file(world, user):
         ("REGISTRY", "kms_registry"), ("GENERATIONS", "kms_generations"))]
     assert all(line.split("=")[0] + "=" in (ROOT / "Dockerfile").read_text() for line in lines)
     assert world.cluster.node(1)["url"] in user.run("nodes").stdout
+
+
+@pytest.mark.parametrize("app_id,warning", [(4949, "has no app"), (SAMPLE_APP_ID, "dappContract")])
+def test_init_warns_of_a_wrong_app_id(world, user, app_id, warning):
+    net = world.cluster.net
+    registry, = net.make("deploy", NOVA_APP_REGISTRY_PROXY=net.state["nova_app_registry"])
+    net.make("set-app-id", CONTRACT_ADDRESS=registry, KMS_APP_ID=str(app_id))
+    user.file.unlink()
+    assert warning in user.init("--kms-registry", registry).stderr
 
 
 def test_ordinary_spellings_are_accepted(user):

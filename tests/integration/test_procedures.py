@@ -310,6 +310,7 @@ def test_total_loss(reader: Reader) -> None:
                 reader.await_node(node, DEADLINE_S, may_need_shares=True)
             reader.custodians(SECOND[2:])
             read_until(guide, "step: awaiting-restore")
+            reader.until("novakmsctl recovery check shares --identity key.txt", "can recover", SECOND[0])
             reader.type()
             reader.sign()
             reader.type()

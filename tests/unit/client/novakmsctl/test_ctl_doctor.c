@@ -124,6 +124,7 @@ CHANGE(third_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->id == 3 ? CTL_FA
 CHANGE(old_release, survey.ignores[TOPIC_ATTESTATION_MISSING] = true;
        ctl_note_attestation(&survey, n->id - 1, TOPIC_ATTESTATION_MISSING, false))
 CHANGE(any_code, survey.ignores[TOPIC_ATTESTATION_FAILED] = true; old_release(n))
+CHANGE(early, n->refuses_export = true)
 CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
 CHANGE(former, n->verdicts[TOPIC_FORMER_SECRET] = CTL_FAILS)
 CHANGE(rotating, n->verdicts[TOPIC_ROTATION] = CTL_FAILS)
@@ -204,6 +205,7 @@ static struct row {
     { RECOVER, "RE", "1S 2H", NULL, "version-revoked backup --give-up" },
     { RECOVER, "RE", "1S 2", NULL, "version-revoked backup --give-up" },
     { RECOVER, "R", "1Sus 1Su", NULL, "save backup --ignore" },
+    { RECOVER, "R", "1Sus 1Su", early, "save backup" },
     { RECOVER, "R", "1Sus 1Su", lossy, "stop stop:1 stop:2" },
     { RECOVER, "R", "1Sus 1Su", lossy_one_share, "refused backup" },
     { RECOVER, "DE", "1Xu 2W 2W", lossy, "save backup" },

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster init command: follows the contracts from one address, and writes the cluster file. It cannot use
- * registry/chain.h, which needs the values that this command discovers. */
+/* The cluster init command: follows the contracts from one address, and writes the cluster file. The discovery
+ * cannot use registry/chain.h, which needs its results. */
 #include "novakmsctl/commands/cluster/init.h"
 
 #include <errno.h>
@@ -15,6 +15,7 @@
 #include "libnovakms/members.h"
 #include "novakmsctl/common/output.h"
 #include "registry/chain.h"
+#include "registry/chain_inventory.h"
 #include "registry/contracts.h"
 
 #define NEW_ARGUMENTS "ARG NOVA_KMS_TAKEOVER=OFF\n"
@@ -124,6 +125,30 @@ static RC discover(const struct ctl_options *o, struct discovery *d, struct stat
     return OK;
 }
 
+/* Only warns, because the app's form may still change. KMSRegistry's app id cannot. */
+static void check_app(const struct ctl_options *o, const struct ctl_cluster_file *file) {
+    const struct registry_chain_cfg cfg = { .rpc_url = file->rpc_url,
+                                            .chain_id = file->chain_id,
+                                            .nova_app_registry = file->app_registry,
+                                            .members_only = true,
+                                            .kms_app_id = file->kms_app_id,
+                                            .timeout_ms = o->where.timeout_ms };
+    static struct chain_inventory inventory;
+    AUTO(chain_close) struct chain *chain = NULL;
+    struct status why = { 0 };
+    struct rc rc = chain_init(&chain, &cfg, &why);
+    rc = rc.err == E_OK ? chain_read_inventory(chain, &inventory, &why) : rc;
+    if (rc.err == E_OK && !wallet_equal(&inventory.app.dapp_contract, &file->kms_registry)) {
+        rc = FAIL(&why, INVALID, "its dappContract is not this KMSRegistry");
+    }
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_warn("warning: check app %" PRIu64
+                 " before you build: %s. A wrong app id needs a new KMSRegistry.",
+                 file->kms_app_id, why.text);
+    }
+}
+
 /* ---- The file ---- */
 
 static bool save(const char *path, const struct ctl_cluster_file *file) {
@@ -224,5 +249,6 @@ enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
         ctl_warn("warning: the file has the whole RPC URL. If that contains an API key, replace it "
                  "before you share the file.");
     }
+    check_app(o, &d.file);
     return tell(o, path, &d);
 }

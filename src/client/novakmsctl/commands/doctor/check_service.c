@@ -84,8 +84,16 @@ static void report_unsaved(const struct ctl_survey *s, struct ctl_report *r,
               "--json). An earlier file does not count, because the node may have served since.");
     advise_on_files(item, s);
     ctl_item_save(item, s, &unsaved);
-    if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
-        !s->ignores[TOPIC_UNSAVED]) {
+    bool is_early = false;
+    for (size_t i = 0; i < s->count; i++) {
+        is_early = is_early || (unsaved.has[i] && s->at[i].refuses_export &&
+                                ctl_instance_is(&s->at[i], IS_STRANDED, 0));
+    }
+    if (is_early) {
+        ctl_item_advise(item, "A node that has just left service refuses for up to "
+                              "KMS_NODE_TICK_SECONDS: repeat its command.");
+    } else if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
+               !s->ignores[TOPIC_UNSAVED]) {
         ctl_item_advise(
             item, "Stranded nodes of 0.2.0 and older cannot save their data. Only if saving fails "
                   "and they cannot return, accept the loss of all writes since the last backup.");

@@ -107,6 +107,7 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
         node->verdicts[TOPIC_CONTRACT] = CTL_NOT_REPORTED;
     }
     note_status(node, status);
+    node->refuses_export = status->cause[0] != '\0' && recovery != NULL && !recovery->is_stranded;
     for (size_t i = 0; i < status->n_live_members; i++) {
         const size_t other = ctl_find_wallet(s, span_of(status->live_members[i]->wallet));
         if (other < s->count) {

@@ -59,6 +59,7 @@ struct ctl_instance {
 
     /* Untrusted texts, which never go into a command. */
     char release[32];
+    bool refuses_export;            /* A current node that does not know itself to be stranded. */
     char reason[STATUS_TEXT_BYTES]; /* Why it does not respond, does not serve, or is degraded. */
     char awaited
         [STATUS_TEXT_BYTES]; /* The custodians who have not fetched or, in a recovery, submitted. */

@@ -140,7 +140,8 @@ static void check_node(struct checking *c) {
     for (size_t i = 0; i < state->n_custodians; i++) {
         count += state->custodians[i]->has_fetched ? 1 : 0;
     }
-    c->has[THRESHOLD] = count < state->needed;
+    /* The record of who has fetched returns only with the data. */
+    c->has[THRESHOLD] = !state->is_data_held && count < state->needed;
     c->has[LAPSES] = ctl_trust_lapses(c->options->trust, node->measurement);
 }
 
