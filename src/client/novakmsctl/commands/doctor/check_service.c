@@ -91,7 +91,8 @@ static void report_unsaved(const struct ctl_survey *s, struct ctl_report *r,
     }
     if (is_early) {
         ctl_item_advise(item, "A node that has just left service refuses for up to "
-                              "KMS_NODE_TICK_SECONDS: repeat its command.");
+                              "KMS_NODE_TICK_SECONDS: repeat its command. If it still refuses, the "
+                              "runbook says how to go on.");
     } else if (ctl_select(s, IS_GIVEN_UP | IS_STRANDED, IS_SAVED).count > 0 &&
                !s->ignores[TOPIC_UNSAVED]) {
         ctl_item_advise(

@@ -94,7 +94,10 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
 static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
                                bool assumes_saved) {
     const struct ctl_instance *node = &s->at[idx];
-    const struct ctl_set keepers = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
+    const struct ctl_set staying = ctl_set_without(ctl_select(s, IS_WORKING | IS_TRUSTED, 0), *set);
+    const struct ctl_set keepers = s->ignores[TOPIC_CHAIN_STALE]
+                                       ? ctl_set_without(staying, ctl_failing(s, TOPIC_CHAIN_STALE))
+                                       : staying;
     if (ctl_instance_is(node, IS_GONE, IS_RUNNING | IS_HEARD)) {
         return NULL;
     }
@@ -115,9 +118,8 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
         return "the state of one of them is unknown, so it may hold the only copy of some data";
     }
     /* Stale nodes may soon leave service, so they go first, and only if a fresh node stays. */
-    const unsigned fresh_count = ctl_set_without(keepers, ctl_failing(s, TOPIC_CHAIN_STALE)).count;
-    if (s->ignores[TOPIC_CHAIN_STALE] && fresh_count < keepers.count &&
-        (fresh_count == 0 || node->verdicts[TOPIC_CHAIN_STALE] != CTL_FAILS)) {
+    if (ctl_instance_is(node, IS_WORKING, 0) && keepers.count < staying.count &&
+        (keepers.count == 0 || node->verdicts[TOPIC_CHAIN_STALE] != CTL_FAILS)) {
         return "nodes would stay whose reads of the chain are overdue";
     }
     if (node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS && !s->ignores[TOPIC_FORMER_SECRET]) {

@@ -175,12 +175,13 @@ static bool check_new_nodes(const struct plan *p) {
         }
     }
     const struct ctl_set stale = ctl_set_without(ctl_failing(p->s, TOPIC_CHAIN_STALE), p->old);
-    if (stale.count > 0) {
+    const bool are_all_stale = stale.count > 0 && ctl_set_without(p->upgraded, stale).count == 0;
+    if (are_all_stale) {
         ctl_item_advise(ctl_report_add(p->r, TOPIC_WAIT, &stale,
                                        "These new nodes' reads of the chain are overdue."),
                         "Leave all nodes running, and fix the light client's upstream servers.");
     }
-    return stale.count > 0;
+    return are_all_stale;
 }
 
 /* Without any report of the backup, only a release that has none may go on. */

@@ -137,9 +137,9 @@ static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
         const struct ctl_transaction tx = transaction_of(o, s, item->changes[i]);
         ctl_transaction_print(stdout, &tx);
     }
-    if (item->change_count > 0 && o->safe_file == NULL &&
+    if ((item->change_count > 0 || item->topic == TOPIC_SAVE) && o->safe_file == NULL &&
         ctl_command_use(o->command, "safe-file") != NULL) {
-        printf("If the owner is a Safe, repeat this command with --safe-file FILE.\n\n");
+        printf("If the owner is a Safe, first repeat this command with --safe-file FILE.\n\n");
     }
 }
 
