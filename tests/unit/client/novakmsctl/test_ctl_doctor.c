@@ -239,6 +239,7 @@ static struct row {
     { TO_2, "EE", "1W 1W 1W", slow, "deploy anchor" },
     { TO_2, "EE", SIX, slow, "wait" },
     { TO_2, "EE", SIX, old_slow, "stop stop:1 stop:2" },
+    { TO_2, "EE", "1l 1l 1W 2W 2W 2W", old_slow, "stop stop:1 stop:2" },
     { TO_2, "EE", SIX, third_slow, "stop stop:3" },
     { TO_2, "EE", "1W 1W 2W 2W 2W", third_slow, "wait" },
     { FIX_2, "EE", "2W 2W 2W", slow, "wait" },

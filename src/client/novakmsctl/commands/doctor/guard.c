@@ -102,13 +102,13 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
         return NULL;
     }
     if (ctl_instance_is(node, IS_LEAVING, IS_RUNNING)) {
-        return majority_obstacle(s, idx, set, &keepers);
+        return majority_obstacle(s, idx, set, &staying);
     }
     if (ctl_instance_is(node, IS_HEARD, IS_RUNNING)) {
         return "another node has had contact with one of them recently, so it may still run";
     }
     if (ctl_instance_is(node, IS_GIVEN_UP, 0) && ctl_instance_is_disowned(node)) {
-        return majority_obstacle(s, idx, set, &keepers);
+        return majority_obstacle(s, idx, set, keepers.count > 0 ? &staying : &keepers);
     }
     if (ctl_instance_is(node, IS_OPAQUE, IS_TRUSTED)) {
         return "one of them runs code that you do not accept, and may hold the only copy of some "
@@ -120,7 +120,8 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
     /* Stale nodes may soon leave service, so they go first, and only if a fresh node stays. */
     if (ctl_instance_is(node, IS_WORKING, 0) && keepers.count < staying.count &&
         (keepers.count == 0 || node->verdicts[TOPIC_CHAIN_STALE] != CTL_FAILS)) {
-        return "nodes would stay whose reads of the chain are overdue";
+        return "nodes would stay whose reads of the chain are overdue (repair them, or --give-up "
+               "them first)";
     }
     if (node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS && !s->ignores[TOPIC_FORMER_SECRET]) {
         return "that could cost the last copy of a former master secret (--ignore former-secret "
