@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 
-from chain import ZERO_HASH, Cluster, LiveNode, Odyn, derive, derive_or_error
+from chain import ZERO_HASH, Cluster, LiveNode, Odyn, derive_or_error
 from harness import eventually, held_address
 
 QUORUM = 2
@@ -20,8 +20,9 @@ def cluster(chain):
 
 
 def derived(cluster, node):
-    with node.connect_known(cluster.caller) as kms:
-        return derive(kms)
+    """Returns the first key that the node gives. Its light client lags, so a ready node may yet see the
+    reset and leave service, although the chain has the hash again."""
+    return node.eventually("the node derives", lambda: derived_or_none(cluster, node))
 
 
 def adoptions(node):
