@@ -132,6 +132,7 @@ CHANGE(takeover, n->verdicts[TOPIC_TAKEOVER] = CTL_FAILS)
 CHANGE(forged, survey.at[3].verdicts[TOPIC_ATTESTATION_FAILED] = CTL_FAILS)
 CHANGE(disowned, n->traits |= IS_TRUSTED)
 CHANGE(disowned_voters, disowned(n); n->voter_count = 4; n->reaches.has[0] = n->reaches.has[1] = true)
+CHANGE(disowned_third, disowned(n); three_voters(n); n->reachable_count = 2)
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -195,6 +196,8 @@ static struct row {
     { RECOVER, "RE", "1O 2H 2H", disowned, "awaiting-restore restore" },
     { RECOVER, "RE", "1O 2H 2H", old_release, "no-node-serves recovery" },
     { RECOVER, "RE", "1O 2H 2H", any_code, "awaiting-restore restore" },
+    { RECOVER, "EE", "1Ou 2W 2W", disowned_third, "stop stop:1" },
+    { RECOVER, "EE", "1Ou 2W 2Xm", disowned_third, "refused" },
     { RECOVER, "E", "1W 1H 1H", NULL, "node-out-of-service recovery" },
     { RECOVER, "E", "1g 1C 1C 1C", misfit, "awaiting-shares recovery recovery" },
     { RECOVER, "E", "1g", wrong_app, "contract-mismatch" },

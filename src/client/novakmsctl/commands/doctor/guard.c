@@ -74,7 +74,7 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
             return "the nodes that stay do not all vote and reach each other yet";
         }
         /* Several disowned voters can only leave in turn, so those that stay count meanwhile. */
-        unsigned staying = rest.count;
+        unsigned staying = rest.count - ctl_set_without(rest, ctl_side_of(s, i)).count;
         for (size_t k = 0; ctl_instance_is_disowned(&s->at[idx]) && k < s->count; k++) {
             staying +=
                 !set->has[k] && s->at[i].reaches.has[k] && ctl_instance_is_disowned(&s->at[k]) ? 1
