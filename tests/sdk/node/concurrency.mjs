@@ -31,7 +31,8 @@ async function withStoppedClock(body) {
   const { putIf } = Client.prototype;
   const alive = setTimeout(() => {}, timeoutMs); // A lock's timers do not keep the process alive.
   let now = Math.ceil(performance.now());
-  performance.now = () => now;
+  // Node.js 18 refuses an assignment, because the inherited method is read-only.
+  Object.defineProperty(performance, "now", { value: () => now, configurable: true });
   try {
     await body((ms) => {
       now += ms;
