@@ -299,6 +299,22 @@ def test_children_count_as_their_parent(audited: Node, tmp_path: pathlib.Path) -
     assert "example.com" not in str(found)
 
 
+def test_failures_do_not_name_a_childs_public_key(audited: Node, tmp_path: pathlib.Path) -> None:
+    app = App(audited, tmp_path)
+    with app.conn as conn:
+        conn.call("KeyService/CreateKey", name="users", type="KEY_TYPE_SECP256K1")
+        keys = [conn.call("KeyService/GetPublicKey", name=f"users#{n}", version=1).public_key.hex()
+                for n in range(3)]
+        conn.call("KeyService/RotateKey", name="users", from_version=1)
+        conn.call("KeyService/DisableKey", name="users", version=1)
+        for n, key in enumerate(keys):
+            with pytest.raises(harness.CallError, match="disabled"):
+                conn.call("KeyService/Sign", name=f"users@0x{key}#{n}", version=1, input=bytes(32))
+    found = await_total(as_owner(app), 3, "call.failed", method="sign")
+    assert total(found, "call.failed", name="users") == 3
+    assert not any(key[:32] in str(found) for key in keys)
+
+
 def test_follow_prints_each_event_once(audited: Node, tmp_path: pathlib.Path) -> None:
     app = App(audited, tmp_path)
     command = [harness.program("novakmsctl"), "audit", "--follow", "--json", "--kind", "path",

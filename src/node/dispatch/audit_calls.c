@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-/* Returns the request's `name`, with its selector but no type or context. An invalid name is left out: it may
- * be a misplaced secret. */
+/* Returns the request's `name`, with its selector but no type. A child has only its parent's name, because its
+ * selector may be its own public key. An invalid name is left out: it may be a misplaced secret. */
 static struct span name_of(const ProtobufCMessage *request) {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "name");
@@ -19,8 +19,10 @@ static struct span name_of(const ProtobufCMessage *request) {
     const size_t selector_len = strcspn(name + stem.len, "/#");
     const bool is_valid = selector_len <= 3 + 2 * NAMED_KEY_PUBLIC_BYTES_MAX &&
                           strspn(name + stem.len, "@x0123456789abcdefABCDEF") == selector_len;
-    return is_valid && named_key_is_name(stem) ? (struct span){ stem.ptr, stem.len + selector_len }
-                                               : SPAN_EMPTY;
+    if (!is_valid || !named_key_is_name(stem)) {
+        return SPAN_EMPTY;
+    }
+    return strchr(name, '#') != NULL ? stem : (struct span){ stem.ptr, stem.len + selector_len };
 }
 
 void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
