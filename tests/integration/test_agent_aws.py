@@ -494,6 +494,31 @@ def test_another_master_secret_is_noticed_before_the_name_exists_again(make_node
         assert port.error("GetPublicKey", child) == "KMSInvalidState"
 
 
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_key_pair_guards_ciphers_against_another_master_secret(make_node: Any,
+                                                                 is_replaced: bool) -> None:
+    node = make_node(MASTER_SECRET_HEX="a5" * 32)
+    create = "--dev-dir", node.dir, "key", "create", "wallet", "--type"
+    options = "--aws-kms-port=0", "--key=wallet=secp256k1", "--key=cards=xaes-256-gcm"
+    with tapped(node, *options) as (tap, agent):
+        port = Port(agent)
+        blob = {"CiphertextBlob": port.call("Encrypt", **ENCRYPT)["CiphertextBlob"]}
+        node.env["MASTER_SECRET_HEX"] = "5a" * 32
+        with losing_data(tap):
+            if is_replaced:
+                run(*create, "secp256k1", "--public")
+            agent.kill()
+        becomes_invalid(port, "Encrypt", ENCRYPT)
+        assert port.error("Encrypt", {**ENCRYPT, "KeyId": "cards#alice"}) == "KMSInvalidState"
+        assert port.error("Decrypt", blob) == "KMSInvalidState"
+        node.env["MASTER_SECRET_HEX"] = "a5" * 32
+        with losing_data(tap):
+            if is_replaced:
+                run(*create, "p256")  # Its public key differs, but that says nothing about the secret.
+            agent.kill()
+        eventually("the blob decrypts", lambda: port.post("Decrypt", blob)[0] == 200)
+
+
 def test_children_in_a_later_generation(make_node: Any) -> None:
     node = make_node()
     run("--dev-dir", node.dir, "rotate", "--yes")

@@ -137,7 +137,7 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
 static RC fail_changed(const struct job *job, struct aws_error *error) {
     agent_creation_check(job->creation, job->key); /* The right key may have returned. */
     return AWS_FAIL(error, "KMSInvalidState",
-                    "the key no longer has the type, generation or public key that it had at "
+                    "the key no longer has the type, generation or master secret that it had at "
                     "startup; see agent.key in the agent's log");
 }
 

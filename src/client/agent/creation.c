@@ -30,7 +30,13 @@ const struct agent_key *agent_creation_pin(const struct agent_creation *creation
 }
 
 bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key) {
-    return atomic_load(&creation->upstream->memory->pins[key - keys_of(creation)->at].is_foreign);
+    const struct agent_pin *pins = creation->upstream->memory->pins;
+    for (size_t i = 0; i < keys_of(creation)->count; i++) {
+        if (atomic_load(&pins[i].match) == AGENT_MATCH_OTHER_SECRET) {
+            return true;
+        }
+    }
+    return atomic_load(&pins[key - keys_of(creation)->at].match) != AGENT_MATCH_SAME;
 }
 
 bool agent_creation_can_restore(const struct agent_creation *creation,
@@ -72,7 +78,7 @@ static RC note_created(struct agent_creation *creation, const struct agent_key *
     if (!atomic_exchange(&current_pin(creation)->is_disabled, is_disabled) && is_disabled) {
         LOG(INFO, "agent.key", "version 1 of %s is disabled", creation->name);
     }
-    atomic_store(&current_pin(creation)->is_foreign, false);
+    atomic_store(&current_pin(creation)->match, AGENT_MATCH_SAME);
     if (!has_started(creation)) {
         LOG(INFO, "agent.key", "%s %s", creation->name,
             response->created ? "was created" : "exists");
@@ -104,12 +110,15 @@ static RC note_response(struct agent_creation *creation, const void *answer) {
     }
     const Novakms__V1__GetPublicKeyResponse *response = answer;
     const struct span public_key = { response->public_key.data, response->public_key.len };
-    ENSURE(public_key.len == named_key_public_len(key->type), MALFORMED);
     struct agent_pin *pin = current_pin(creation);
     if (creation->step == AGENT_KEY_COMPARE) {
         const struct span pinned = { pin->key.public_key, pin->key.public_key_len };
-        atomic_store(&pin->is_foreign, !span_equal(public_key, pinned));
+        const enum agent_match mismatch = (enum named_key_type)response->type == key->type
+                                              ? AGENT_MATCH_OTHER_SECRET
+                                              : AGENT_MATCH_OTHER_KEY;
+        atomic_store(&pin->match, span_equal(public_key, pinned) ? AGENT_MATCH_SAME : mismatch);
     } else {
+        ENSURE(public_key.len == named_key_public_len(key->type), MALFORMED);
         set_pin(creation, response->generation, public_key);
     }
     next_key(creation, false);
@@ -118,12 +127,14 @@ static RC note_response(struct agent_creation *creation, const void *answer) {
 
 /* Returns true if the next call needs no pause, because it is not a retry. */
 static bool note_failure(struct agent_creation *creation, struct status *why) {
+    struct agent_pin *pin = current_pin(creation);
     const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
                           why->code == STATUS_FAILED_PRECONDITION;
     if (creation->step == AGENT_KEY_COMPARE) { /* CREATE has logged the cause. */
         /* Even UNAVAILABLE counts: a cluster that has started over may lack the pinned generation. */
-        if (why->code != STATUS_RESOURCE_EXHAUSTED) {
-            atomic_store(&current_pin(creation)->is_foreign, true);
+        if (is_final || (why->code != STATUS_RESOURCE_EXHAUSTED &&
+                         atomic_load(&pin->match) == AGENT_MATCH_SAME)) {
+            atomic_store(&pin->match, AGENT_MATCH_OTHER_KEY);
         }
         next_key(creation, !is_final);
         return is_final;
@@ -145,11 +156,15 @@ static bool note_failure(struct agent_creation *creation, struct status *why) {
         return false;
     }
     if (is_final && creation->step == AGENT_KEY_CREATE) {
-        if (why->code == STATUS_ALREADY_EXISTS && current_pin(creation)->key.public_key_len > 0) {
+        const bool is_pinned_pair = pin->key.public_key_len > 0;
+        if (why->code == STATUS_ALREADY_EXISTS && is_pinned_pair) {
             creation->step = AGENT_KEY_COMPARE;
             return true;
         }
-        atomic_store(&current_pin(creation)->is_foreign, true);
+        /* A pin names the type and generation, so only the secret can change its public key. */
+        const bool is_other_secret = why->code == STATUS_FAILED_PRECONDITION && is_pinned_pair;
+        atomic_store(&pin->match,
+                     is_other_secret ? AGENT_MATCH_OTHER_SECRET : AGENT_MATCH_OTHER_KEY);
     }
     next_key(creation, !is_final); /* One key must not block the others. */
     return is_final;

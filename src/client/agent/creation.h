@@ -40,7 +40,8 @@ void agent_creation_note_refused(void *ctx, const struct client_raw *raw);
  * cipher's and its generation is unknown. */
 const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
                                            const struct agent_key *key);
-/* Returns true if the last check found another key under the name, and could not derive the pinned key pair. */
+/* Returns true if the last check found another key under the name, and could not derive the pinned key pair.
+ * Also true while any pinned key pair shows that the cluster has another master secret. */
 bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key);
 /* Returns true if the key would be created again if it were lost. */
 bool agent_creation_can_restore(const struct agent_creation *creation, const struct agent_key *key);

@@ -13,13 +13,20 @@
 #define AGENT_CALL_COUNT_MAX 1024u
 #define AGENT_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
+/* How the cluster's key compares with a key of --key. */
+enum agent_match {
+    AGENT_MATCH_SAME,
+    AGENT_MATCH_OTHER_KEY,    /* Another key has the name. */
+    AGENT_MATCH_OTHER_SECRET, /* The master secret differs, and so do all other keys. */
+};
+
 /* A key of --key, completed with the generation and public key that its version 1 had when first seen. */
 struct agent_pin {
     struct agent_key key;
     atomic_bool is_set; /* key is valid, and never changes again. */
     /* As of the last check: */
     atomic_bool is_disabled; /* Version 1 may have leaked, so it must not be created again. */
-    atomic_bool is_foreign;  /* See agent_creation_is_foreign. */
+    _Atomic enum agent_match match;
 };
 
 /* What survives a restart of the agent, in memory shared with the parent. Not secret. */
