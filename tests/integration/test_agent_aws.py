@@ -507,7 +507,6 @@ def test_a_key_pair_guards_ciphers_against_another_master_secret(make_node: Any,
         with losing_data(tap):
             if is_replaced:
                 run(*create, "secp256k1", "--public")
-            agent.kill()
         becomes_invalid(port, "Encrypt", ENCRYPT)
         assert port.error("Encrypt", {**ENCRYPT, "KeyId": "cards#alice"}) == "KMSInvalidState"
         assert port.error("Decrypt", blob) == "KMSInvalidState"
@@ -515,7 +514,6 @@ def test_a_key_pair_guards_ciphers_against_another_master_secret(make_node: Any,
         with losing_data(tap):
             if is_replaced:
                 run(*create, "p256")  # Its public key differs, but that says nothing about the secret.
-            agent.kill()
         eventually("the blob decrypts", lambda: port.post("Decrypt", blob)[0] == 200)
 
 

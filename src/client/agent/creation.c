@@ -29,10 +29,15 @@ const struct agent_key *agent_creation_pin(const struct agent_creation *creation
     return atomic_load(&pin->is_set) ? &pin->key : NULL;
 }
 
+static bool shows_other_secret(const struct agent_creation *creation, size_t key_idx) {
+    return atomic_load(&creation->upstream->memory->pins[key_idx].match) ==
+           AGENT_MATCH_OTHER_SECRET;
+}
+
 bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key) {
     const struct agent_pin *pins = creation->upstream->memory->pins;
     for (size_t i = 0; i < keys_of(creation)->count; i++) {
-        if (atomic_load(&pins[i].match) == AGENT_MATCH_OTHER_SECRET) {
+        if (shows_other_secret(creation, i)) {
             return true;
         }
     }
@@ -84,6 +89,7 @@ static RC note_created(struct agent_creation *creation, const struct agent_key *
             response->created ? "was created" : "exists");
     } else if (response->created) {
         LOG(WARN, "agent.key", "%s was lost, and was created again with version 1", creation->name);
+        agent_creation_resume(creation); /* Another key may show that the master secret differs. */
     }
     if (agent_creation_pin(creation, key) == NULL && info->lowest_enabled_version == 1) {
         if (named_key_public_len(key->type) > 0) {
@@ -281,6 +287,11 @@ void agent_creation_resume(struct agent_creation *creation) {
 
 void agent_creation_check(struct agent_creation *creation, const struct agent_key *key) {
     creation->is_due[key - keys_of(creation)->at] = true;
+    for (size_t i = 0; i < keys_of(creation)->count; i++) {
+        if (shows_other_secret(creation, i)) {
+            creation->is_due[i] = true;
+        }
+    }
     wake(creation);
 }
 

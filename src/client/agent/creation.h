@@ -32,7 +32,8 @@ struct agent_creation {
 void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop);
 /* Call it whenever the upstream starts serving. Checks all keys. */
 void agent_creation_resume(struct agent_creation *creation);
-/* Schedules a check of a key in the options' list. A key is checked at most once a second. */
+/* Schedules a check of a key in the options' list, and of the key pairs that show another master secret. A key is
+ * checked at most once a second. */
 void agent_creation_check(struct agent_creation *creation, const struct agent_key *key);
 /* The upstream's key_refused_cb, for the struct agent_creation in ctx. Checks the key that the request names. */
 void agent_creation_note_refused(void *ctx, const struct client_raw *raw);
