@@ -296,7 +296,10 @@ void agent_creation_check(struct agent_creation *creation, const struct agent_ke
 }
 
 void agent_creation_note_refused(void *ctx, const struct client_raw *raw) {
-    if (raw->service != &novakms__v1__key_service__descriptor) {
+    const struct agent_creation *creation = ctx;
+    /* Failed checks would otherwise schedule each other without end. */
+    if (raw->request == &creation->request.base ||
+        raw->service != &novakms__v1__key_service__descriptor) {
         return;
     }
     const ProtobufCFieldDescriptor *field =
@@ -307,7 +310,7 @@ void agent_creation_note_refused(void *ctx, const struct client_raw *raw) {
     const char *name = NULL;
     memcpy(&name, (const uint8_t *)raw->request + field->offset, sizeof(name));
     const struct span parent = { (const uint8_t *)name, strcspn(name, "@#") };
-    const struct agent_key *key = agent_key_list_find(keys_of(ctx), parent);
+    const struct agent_key *key = agent_key_list_find(keys_of(creation), parent);
     if (key != NULL) {
         agent_creation_check(ctx, key);
     }
