@@ -231,6 +231,9 @@ def test_rotations_change_nothing_until_a_version_is_disabled(make_node: Any) ->
         assert port.error("Decrypt", {"CiphertextBlob": belongings.blobs[0]}) == "Disabled"
         port.call("Decrypt", CiphertextBlob=belongings.blobs[-1])
         assert port.call("DescribeKey", KeyId="cards")["KeyMetadata"]["Enabled"]
+    # The refused calls have scheduled a check, which could verify version 1 before the next Sign.
+    with Agent("--dev-dir", node.dir, *OPTIONS) as agent:
+        port = Port(agent)
         for name in "wallet", "cards":
             run("--dev-dir", node.dir, "key", "enable", name, "--version", 1, "--app-id", 1001)
         assert port.error("Sign", SIGN) == "KMSInternal"
