@@ -178,8 +178,9 @@ def test_a_removed_member_is_refused(cluster):
     for number in (1, 2, 3, 4):
         eventually("node-%d counts four" % number,
                    lambda n=number: cluster.page(n)["cluster"]["total_instances"] == 4)
-        assert node["wallet"] not in [
-            m["wallet"] for m in cluster.page(number)["cluster"]["members"]]
+        # The replication thread receives the list after the count is published.
+        eventually("node-%d no longer lists it" % number, lambda n=number: node["wallet"] not in [
+            m["wallet"] for m in cluster.page(n)["cluster"]["members"]])
     with cluster.connect_known(1) as conn:
         conn.call("Put", key=b"keep/removed", value=b"four of four", durability=QUORUM)
     cluster.net.chain.transact(*cluster.net.registration(node, 1))
