@@ -159,6 +159,9 @@ static void watch_memory(struct node *node) {
 static void watch_registry(struct node *node) {
     struct status why;
     if (registry_service_members(node->env.registry, node->members, &why).err != E_OK) {
+        if (node->members->as_of_mono_ms == 0 && node->registry_failed_count == 0) {
+            return; /* The first read is still running: keep the reason from node_watch_start. */
+        }
         status_lead(&why, "the registry cannot be read: ");
         node_set_readiness(&node->env, READINESS_CHECK_REGISTRY, why.text);
         return;
