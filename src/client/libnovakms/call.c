@@ -286,6 +286,11 @@ static bool should_read_list(struct client_call *call, enum client_next next) {
     return should;
 }
 
+/* Callers retry a pending chain check, so a server that fails its screening must not hide one. */
+static bool hides_pending_check(const struct client_call *call, const struct rpc_outcome *outcome) {
+    return outcome->is_unscreened && call->said.reason == REASON_CHAIN_CHECK_PENDING;
+}
+
 /* Chooses the error to report. A server's refusal is more informative than another's being
  * unreachable. */
 static struct novakms_result *last_failure(struct client_call *call,
@@ -293,7 +298,7 @@ static struct novakms_result *last_failure(struct client_call *call,
     struct rpc_outcome told = *outcome;
     bool is_unreached = outcome->executed == RPC_NOT_EXECUTED && !outcome->is_refusal &&
                         outcome->status.code == STATUS_UNAVAILABLE;
-    if (is_unreached && call->said.code != STATUS_OK) {
+    if ((is_unreached && call->said.code != STATUS_OK) || hides_pending_check(call, outcome)) {
         told.status = call->said;
     }
     return read_failure(call, &told);
@@ -321,7 +326,8 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     if (call->is_idempotent && is_maybe_executed(outcome)) {
         call->maybe_executed = true;
     }
-    if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
+    if (outcome->executed == RPC_ANSWERED ||
+        (outcome->is_refusal && !hides_pending_check(call, outcome))) {
         call->said = failure.status;
     }
     if (is_slow(call, outcome)) {

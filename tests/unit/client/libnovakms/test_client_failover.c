@@ -435,6 +435,29 @@ static void test_an_unscreened_server_cannot_end_a_call(void **state) {
     close_world(w);
 }
 
+static void answer_pending(const struct scripted_request *r) {
+    if (is_screening(r)) {
+        answer_busily(r);
+    } else {
+        scripted_fail(r, STATUS_UNAVAILABLE, "the app's owner is being checked on chain", NULL);
+    }
+}
+
+static void test_an_unscreened_server_cannot_hide_a_pending_check(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    size_t judged_count = 0;
+    w->answer = answer_busily;
+    client_set_judge(w->client, &(struct client_judge){ accept_second, &judged_count, false });
+    get_expecting(w, NOVAKMS_OK, ""); /* The next call begins with the accepted server. */
+    w->answer = answer_pending;
+    struct novakms_result *r = get_key(w);
+    assert_result(r, NOVAKMS_UNAVAILABLE);
+    assert_int_equal(r->reason, REASON_CHAIN_CHECK_PENDING);
+    novakms_free(&r);
+    close_world(w);
+}
+
 static void test_a_screening_times_out(void **state) {
     (void)state;
     struct world *w = make_world(1);
@@ -471,6 +494,7 @@ int main(void) {
         cmocka_unit_test(test_a_refused_wallet_is_screened_again_later),
         cmocka_unit_test(test_measurements_apply_to_an_open_connection),
         cmocka_unit_test(test_an_unscreened_server_cannot_end_a_call),
+        cmocka_unit_test(test_an_unscreened_server_cannot_hide_a_pending_check),
         cmocka_unit_test(test_a_screening_times_out),
     };
     return cmocka_run_group_tests_name("client_failover", tests, NULL, NULL);
