@@ -280,15 +280,15 @@ static bool choose_next(struct client_call *call, enum client_next next, bool is
 
 /* A rejected server may have registered since the list was read, so refresh it once per call. */
 static bool should_read_list(struct client_call *call, enum client_next next) {
-    bool should = next != CLIENT_NEXT_NONE && call->said.code == STATUS_UNAUTHENTICATED &&
+    bool should = next != CLIENT_NEXT_NONE && call->is_unauthenticated &&
                   call->client->members.is_outdated && !call->has_waited;
     call->has_waited = call->has_waited || should;
     return should;
 }
 
-/* Callers retry a pending chain check, so a server that fails its screening must not hide one. */
-static bool hides_pending_check(const struct client_call *call, const struct rpc_outcome *outcome) {
-    return outcome->is_unscreened && call->said.reason == REASON_CHAIN_CHECK_PENDING;
+/* A server that fails its screening must not hide an accepted node's error, which callers retry. */
+static bool hides_response(const struct client_call *call, const struct rpc_outcome *outcome) {
+    return outcome->is_unscreened && call->has_response;
 }
 
 /* Chooses the error to report. A server's refusal is more informative than another's being
@@ -298,7 +298,7 @@ static struct novakms_result *last_failure(struct client_call *call,
     struct rpc_outcome told = *outcome;
     bool is_unreached = outcome->executed == RPC_NOT_EXECUTED && !outcome->is_refusal &&
                         outcome->status.code == STATUS_UNAVAILABLE;
-    if ((is_unreached && call->said.code != STATUS_OK) || hides_pending_check(call, outcome)) {
+    if ((is_unreached && call->said.code != STATUS_OK) || hides_response(call, outcome)) {
         told.status = call->said;
     }
     return read_failure(call, &told);
@@ -326,9 +326,10 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     if (call->is_idempotent && is_maybe_executed(outcome)) {
         call->maybe_executed = true;
     }
-    if (outcome->executed == RPC_ANSWERED ||
-        (outcome->is_refusal && !hides_pending_check(call, outcome))) {
-        call->said = failure.status;
+    if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
+        call->is_unauthenticated = failure.status.code == STATUS_UNAUTHENTICATED;
+        call->said = hides_response(call, outcome) ? call->said : failure.status;
+        call->has_response = call->has_response || outcome->executed == RPC_ANSWERED;
     }
     if (is_slow(call, outcome)) {
         call->slow_mask |= 1u << call->server_idx;

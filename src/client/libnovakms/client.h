@@ -236,6 +236,9 @@ struct client_call {
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */
     struct status said;  /* The last error from a server that refused or was not ready. */
+    bool has_response;   /* An accepted node has responded with an error. */
+    /* The last refusal or response was UNAUTHENTICATED, whether or not `said` holds it. */
+    bool is_unauthenticated;
     size_t server_idx;
     uint64_t channel_call_id;     /* 0: on no channel. */
     struct novakms_result *ready; /* A result to deliver in the next loop iteration. */

@@ -435,6 +435,7 @@ static void test_an_unscreened_server_cannot_end_a_call(void **state) {
     close_world(w);
 }
 
+/* The client infers the reason from this text, as it does for a node that sends none. */
 static void answer_pending(const struct scripted_request *r) {
     if (is_screening(r)) {
         answer_busily(r);
@@ -455,6 +456,26 @@ static void test_an_unscreened_server_cannot_hide_a_pending_check(void **state) 
     assert_result(r, NOVAKMS_UNAVAILABLE);
     assert_int_equal(r->reason, REASON_CHAIN_CHECK_PENDING);
     novakms_free(&r);
+    close_world(w);
+}
+
+static void answer_unready(const struct scripted_request *r) {
+    if (is_screening(r)) {
+        answer_busily(r);
+    } else {
+        scripted_fail(r, STATUS_UNAVAILABLE, "not ready yet", NULL);
+    }
+}
+
+static void test_an_unscreened_server_cannot_hide_an_unready_node(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    size_t judged_count = 0;
+    w->answer = answer_busily;
+    client_set_judge(w->client, &(struct client_judge){ accept_second, &judged_count, false });
+    get_expecting(w, NOVAKMS_OK, "");
+    w->answer = answer_unready;
+    get_expecting(w, NOVAKMS_UNAVAILABLE, "not ready yet");
     close_world(w);
 }
 
@@ -495,6 +516,7 @@ int main(void) {
         cmocka_unit_test(test_measurements_apply_to_an_open_connection),
         cmocka_unit_test(test_an_unscreened_server_cannot_end_a_call),
         cmocka_unit_test(test_an_unscreened_server_cannot_hide_a_pending_check),
+        cmocka_unit_test(test_an_unscreened_server_cannot_hide_an_unready_node),
         cmocka_unit_test(test_a_screening_times_out),
     };
     return cmocka_run_group_tests_name("client_failover", tests, NULL, NULL);
