@@ -286,13 +286,13 @@ static bool should_read_list(struct client_call *call, enum client_next next) {
     return should;
 }
 
-/* A server that fails its screening must not hide an accepted node's error, which callers retry. */
+/* A rejected server must not hide an accepted node's error, which may be retryable. */
 static bool hides_response(const struct client_call *call, const struct rpc_outcome *outcome) {
-    return outcome->is_unscreened && call->has_response;
+    return outcome->is_untrusted && call->has_response;
 }
 
-/* Chooses the error to report. A server's refusal is more informative than another's being
- * unreachable. */
+/* Chooses the error to report. An accepted node's error takes precedence over a rejected server,
+ * and both over an unreachable server. */
 static struct novakms_result *last_failure(struct client_call *call,
                                            const struct rpc_outcome *outcome) {
     struct rpc_outcome told = *outcome;
@@ -329,7 +329,7 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
         call->is_unauthenticated = failure.status.code == STATUS_UNAUTHENTICATED;
         call->said = hides_response(call, outcome) ? call->said : failure.status;
-        call->has_response = call->has_response || outcome->executed == RPC_ANSWERED;
+        call->has_response = call->has_response || !outcome->is_untrusted;
     }
     if (is_slow(call, outcome)) {
         call->slow_mask |= 1u << call->server_idx;

@@ -235,8 +235,8 @@ struct client_call {
     uint32_t head_start_count;
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */
-    struct status said;  /* The last error from a server that refused or was not ready. */
-    bool has_response;   /* An accepted node has responded with an error. */
+    struct status said;  /* The last error from an accepted node, or else the last rejection. */
+    bool has_response;   /* An accepted node has sent an error response or a refusal. */
     /* The last refusal or response was UNAUTHENTICATED, whether or not `said` holds it. */
     bool is_unauthenticated;
     size_t server_idx;

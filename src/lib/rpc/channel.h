@@ -146,7 +146,8 @@ struct rpc_outcome {
     /* The whole connection was refused: by the server's goaway, or because the server's identity
      * was rejected. */
     bool is_refusal;
-    bool is_unscreened;      /* The refusal ended the screening, so the server is not trusted. */
+    bool is_untrusted;       /* The refusal ended the TLS handshake or the screening. */
+    bool is_unscreened;      /* The refusal ended the screening. */
     uint32_t retry_after_ms; /* As ErrorDetails (frame.proto). */
     bool may_miss;
     bool has_stamp;

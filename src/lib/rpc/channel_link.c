@@ -192,6 +192,7 @@ static void open_for_calls(struct channel_link *link) {
 static void fail_screening(struct channel_link *link, const struct rpc_outcome *outcome) {
     link->screen_by_ms = 0;
     link->screen_failure = *outcome;
+    link->screen_failure.is_untrusted = outcome->is_refusal;
     link->screen_failure.is_unscreened = outcome->is_refusal;
     net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
 }
@@ -402,6 +403,7 @@ static struct rpc_outcome failure_before_open(const struct channel_link *link) {
         outcome = link->screen_failure;
     } else if (peer_why != NULL && peer_why->code != STATUS_OK) {
         outcome.is_refusal = true;
+        outcome.is_untrusted = true;
         status_set(&outcome.status, STATUS_UNAUTHENTICATED, "the server at %s is refused: %s",
                    link->channel->target_text, peer_why->text);
     } else {

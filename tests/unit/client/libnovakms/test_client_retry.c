@@ -144,6 +144,42 @@ static void test_next_server_when_untrusted(void **state) {
     close_world(w);
 }
 
+static void fail_as_starting(const struct scripted_request *r) {
+    scripted_fail(r, STATUS_UNAVAILABLE, "still starting", NULL);
+}
+
+static void refuse_as_starting(const struct scripted_request *r) {
+    scripted_goaway(r->conn, 0, STATUS_UNAVAILABLE, "still starting");
+    net_conn_finish(r->conn);
+}
+
+static void expect_error_of_trusted_server(uint8_t seed, bool is_goaway) {
+    struct world *w = make_world(2);
+    char text[WALLET_TEXT_BYTES];
+    struct wallet trusted = wallet_of(seed);
+    open_with_wallets(w, wallet_format(&trusted, text));
+    w->answer = is_goaway ? refuse_as_starting : fail_as_starting;
+    assert_true(put(w) > 0);
+    struct novakms_result *r = wait_result(w);
+    assert_result(r, NOVAKMS_UNAVAILABLE);
+    assert_string_equal(r->text, "still starting");
+    assert_false(r->maybe_executed);
+    novakms_free(&r);
+    close_world(w);
+}
+
+static void test_untrusted_server_hides_no_response(void **state) {
+    (void)state;
+    expect_error_of_trusted_server(FIRST_SEED, false);
+    expect_error_of_trusted_server(FIRST_SEED + 1, false);
+}
+
+static void test_untrusted_server_hides_no_goaway(void **state) {
+    (void)state;
+    expect_error_of_trusted_server(FIRST_SEED, true);
+    expect_error_of_trusted_server(FIRST_SEED + 1, true);
+}
+
 static void refuse_wallet(struct scripted_server *s, struct net_conn *conn) {
     (void)s;
     scripted_goaway(conn, 0, STATUS_PERMISSION_DENIED, "wallet is not registered");
@@ -482,6 +518,8 @@ int main(void) {
         cmocka_unit_test(test_write_is_retried_after_a_goaway),
         cmocka_unit_test(test_untrusted_server_gets_nothing),
         cmocka_unit_test(test_next_server_when_untrusted),
+        cmocka_unit_test(test_untrusted_server_hides_no_response),
+        cmocka_unit_test(test_untrusted_server_hides_no_goaway),
         cmocka_unit_test(test_refused_caller),
         cmocka_unit_test(test_no_identity),
         cmocka_unit_test(test_deadline_and_cancel),
