@@ -286,9 +286,11 @@ static bool should_read_list(struct client_call *call, enum client_next next) {
     return should;
 }
 
-/* A rejected server must not hide an accepted node's error, which may be retryable. */
+/* A rejected server must not hide a node's error, nor an unready node a pending chain check. */
 static bool hides_response(const struct client_call *call, const struct rpc_outcome *outcome) {
-    return outcome->is_untrusted && call->has_response;
+    bool is_unready = outcome->status.code == STATUS_UNAVAILABLE && !is_maybe_executed(outcome);
+    bool is_pending = call->said.reason == REASON_CHAIN_CHECK_PENDING;
+    return call->has_response && (outcome->is_untrusted || (is_unready && is_pending));
 }
 
 /* Chooses the error to report. An accepted node's error takes precedence over a rejected server,

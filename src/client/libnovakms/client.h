@@ -235,7 +235,7 @@ struct client_call {
     uint32_t head_start_count;
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */
-    struct status said;  /* The last error from an accepted node, or else the last rejection. */
+    struct status said;  /* The most informative error response or refusal so far. */
     bool has_response;   /* An accepted node has sent an error response or a refusal. */
     /* The last refusal or response was UNAUTHENTICATED, whether or not `said` holds it. */
     bool is_unauthenticated;

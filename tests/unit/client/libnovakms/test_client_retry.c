@@ -180,6 +180,27 @@ static void test_untrusted_server_hides_no_goaway(void **state) {
     expect_error_of_trusted_server(FIRST_SEED + 1, true);
 }
 
+static void fail_as_pending_then_starting(const struct scripted_request *r) {
+    static bool was_called;
+    const char *text = was_called ? "still starting" : "the app's owner is being checked on chain";
+    was_called = true;
+    scripted_fail(r, STATUS_UNAVAILABLE, text, NULL);
+}
+
+static void test_unready_node_hides_no_pending_check(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    w->answer = fail_as_pending_then_starting;
+    assert_true(put(w) > 0);
+    struct novakms_result *r = wait_result(w);
+    assert_result(r, NOVAKMS_UNAVAILABLE);
+    assert_int_equal(w->servers[1].request_count, 1);
+    assert_int_equal(r->reason, NOVAKMS_REASON_CHAIN_CHECK_PENDING);
+    assert_false(r->maybe_executed);
+    novakms_free(&r);
+    close_world(w);
+}
+
 static void refuse_wallet(struct scripted_server *s, struct net_conn *conn) {
     (void)s;
     scripted_goaway(conn, 0, STATUS_PERMISSION_DENIED, "wallet is not registered");
@@ -520,6 +541,7 @@ int main(void) {
         cmocka_unit_test(test_next_server_when_untrusted),
         cmocka_unit_test(test_untrusted_server_hides_no_response),
         cmocka_unit_test(test_untrusted_server_hides_no_goaway),
+        cmocka_unit_test(test_unready_node_hides_no_pending_check),
         cmocka_unit_test(test_refused_caller),
         cmocka_unit_test(test_no_identity),
         cmocka_unit_test(test_deadline_and_cancel),
