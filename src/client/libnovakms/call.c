@@ -286,15 +286,15 @@ static bool should_read_list(struct client_call *call, enum client_next next) {
     return should;
 }
 
-/* A rejected server must not hide a node's error, nor an unready node a pending chain check. */
+/* Returns true if an earlier error from an accepted node takes precedence over this outcome. */
 static bool hides_response(const struct client_call *call, const struct rpc_outcome *outcome) {
-    bool is_unready = outcome->status.code == STATUS_UNAVAILABLE && !is_maybe_executed(outcome);
+    bool is_declined = outcome->status.code == STATUS_UNAVAILABLE && !is_maybe_executed(outcome);
     bool is_pending = call->said.reason == REASON_CHAIN_CHECK_PENDING;
-    return call->has_response && (outcome->is_untrusted || (is_unready && is_pending));
+    return call->has_response && (outcome->is_untrusted || (is_declined && is_pending));
 }
 
-/* Chooses the error to report. An accepted node's error takes precedence over a rejected server,
- * and both over an unreachable server. */
+/* Chooses the error to report. Callers retry a pending chain check, so it is kept if the next node
+ * is unavailable. Any response or refusal is more informative than a failed connection. */
 static struct novakms_result *last_failure(struct client_call *call,
                                            const struct rpc_outcome *outcome) {
     struct rpc_outcome told = *outcome;

@@ -183,7 +183,7 @@ static void test_untrusted_server_hides_no_goaway(void **state) {
 static void fail_as_pending_then_starting(const struct scripted_request *r) {
     static bool was_called;
     const char *text = was_called ? "still starting" : "the app's owner is being checked on chain";
-    was_called = true;
+    was_called = !was_called;
     scripted_fail(r, STATUS_UNAVAILABLE, text, NULL);
 }
 
@@ -197,6 +197,29 @@ static void test_unready_node_hides_no_pending_check(void **state) {
     assert_int_equal(w->servers[1].request_count, 1);
     assert_int_equal(r->reason, NOVAKMS_REASON_CHAIN_CHECK_PENDING);
     assert_false(r->maybe_executed);
+    novakms_free(&r);
+    close_world(w);
+}
+
+static void fail_as_pending_then_drop(const struct scripted_request *r) {
+    static bool was_called;
+    if (was_called) {
+        net_conn_close(r->conn, OK, NULL);
+    } else {
+        scripted_fail(r, STATUS_UNAVAILABLE, "the app's owner is being checked on chain", NULL);
+    }
+    was_called = !was_called;
+}
+
+/* Callers retry a pending check, which here could apply the write twice. */
+static void test_pending_check_hides_no_unknown_outcome(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    w->answer = fail_as_pending_then_drop;
+    assert_true(put(w) > 0);
+    struct novakms_result *r = wait_result(w);
+    assert_true(r->maybe_executed);
+    assert_int_not_equal(r->reason, NOVAKMS_REASON_CHAIN_CHECK_PENDING);
     novakms_free(&r);
     close_world(w);
 }
@@ -542,6 +565,7 @@ int main(void) {
         cmocka_unit_test(test_untrusted_server_hides_no_response),
         cmocka_unit_test(test_untrusted_server_hides_no_goaway),
         cmocka_unit_test(test_unready_node_hides_no_pending_check),
+        cmocka_unit_test(test_pending_check_hides_no_unknown_outcome),
         cmocka_unit_test(test_refused_caller),
         cmocka_unit_test(test_no_identity),
         cmocka_unit_test(test_deadline_and_cancel),
