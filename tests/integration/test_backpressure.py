@@ -41,6 +41,8 @@ def connect(agent: Agent, node: Node, port: str) -> "contextlib.closing[h2.Clien
 def paused(node: Node) -> Iterator[None]:
     assert node.process
     node.process.send_signal(signal.SIGSTOP)
+    # The signal is asynchronous: until the stop is reported, a worker can still respond.
+    os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
     try:
         yield
     finally:
