@@ -13,3 +13,8 @@ foreach(name nova-kms-no-legacy nova-kms-no-takeover)
   target_link_libraries(${name} PRIVATE app nova_warnings)
 endforeach()
 target_sources(nova-kms-no-legacy PRIVATE ${app}/legacy_none.c)
+
+# What `tools/test FILE` builds: every program and library that an integration test may use.
+add_custom_target(integration)
+add_dependencies(integration nova-kms novakmsctl novakms-agent novakms-bench odyn-sim sdk
+  wallclock mutenames dumpable nova-kms-no-legacy nova-kms-no-takeover)

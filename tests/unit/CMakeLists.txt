@@ -1,3 +1,7 @@
+add_library(checkout STATIC fixtures/checkout.c)
+target_compile_definitions(checkout PRIVATE TEST_CHECKOUT="${CMAKE_SOURCE_DIR}")
+target_link_libraries(checkout PRIVATE base Cmocka::Cmocka nova_warnings)
+
 # Builds <folder>/test_<name>.c as one ctest entry; cmocka names the cases. The folders mirror src/.
 #
 #   nova_test(<folder>/<name> MODULES <module>... [LIBRARIES <target>...])
@@ -22,9 +26,7 @@ function(nova_test path)
   endif()
   target_include_directories(test_${name} PRIVATE fixtures)
   target_link_libraries(test_${name}
-    PRIVATE ${TEST_MODULES} ${TEST_LIBRARIES} Cmocka::Cmocka nova_warnings)
-  target_compile_definitions(test_${name} PRIVATE
-    TEST_VECTORS="${CMAKE_SOURCE_DIR}/tests/vectors")
+    PRIVATE ${TEST_MODULES} ${TEST_LIBRARIES} checkout Cmocka::Cmocka nova_warnings)
   add_test(NAME unit/${name} COMMAND test_${name})
   set_tests_properties(unit/${name} PROPERTIES TIMEOUT 300)
 endfunction()

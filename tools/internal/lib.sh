@@ -4,6 +4,10 @@
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
+# What is slow to make, and shared by all of a user's checkouts. Each entry is keyed by the content it was made from,
+# so the folder can be deleted at any time.
+CACHE=${NOVA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/nova-kms}
+
 # say TEXT: one progress line.
 say() { printf '==> %s\n' "$*"; }
 
@@ -29,27 +33,39 @@ debian_release() {
     return 0
 }
 
-# build_tree DIR [CMAKE OPTION...] [-- TARGET...]: configures and builds. Shows one line for every
-# tenth of the work; everything is in DIR/build.log, whose end is printed on failure.
+# configure_tree DIR [CMAKE OPTION...]: starts DIR/build.log, whose end is printed on failure.
+configure_tree() {
+    local dir=$1 launcher=''
+    # The settings are part of the launcher, so that they also apply to a plain `ninja`. Without CCACHE_DEPEND, a cache
+    # miss preprocesses the file twice.
+    ! command -v ccache >/dev/null ||
+        launcher="env;CCACHE_DIR=$CACHE/ccache;CCACHE_BASEDIR=$ROOT;CCACHE_DEPEND=1;CCACHE_COMPILERCHECK=content;ccache"
+    mkdir -p "$dir"
+    if ! cmake -S "$ROOT" -B "$dir" -G Ninja -DCMAKE_C_COMPILER_LAUNCHER="$launcher" "${@:2}" >"$dir/build.log" 2>&1; then
+        tail -n 40 "$dir/build.log" >&2
+        die "cmake failed; the whole log is in $dir/build.log"
+    fi
+}
+
+# build_targets DIR [TARGET...]: shows one line for every tenth of the work, and adds everything to DIR/build.log.
+build_targets() {
+    local dir=$1
+    if ! ninja -C "$dir" -j "$(jobs_max)" -k "${NOVA_FAILURES_MAX:-1}" "${@:2}" 2>&1 | tee -a "$dir/build.log" | ninja_progress; then
+        grep -A 30 -m 3 -E '(error|warning): ' "$dir/build.log" >&2 || tail -n 40 "$dir/build.log" >&2
+        die "the build failed; the whole log is in $dir/build.log"
+    fi
+}
+
+# build_tree DIR [CMAKE OPTION...] [-- TARGET...]: configures and builds.
 build_tree() {
-    local dir=$1 options=() launcher=()
+    local dir=$1 options=()
     shift
     while [ $# -gt 0 ] && [ "$1" != -- ]; do
         options+=("$1")
         shift
     done
-    [ $# -gt 0 ] && shift
-    command -v ccache >/dev/null && launcher=(-DCMAKE_C_COMPILER_LAUNCHER=ccache)
-    export CCACHE_DEPEND=1 # Otherwise a cache miss preprocesses the file twice.
-    mkdir -p "$dir"
-    if ! cmake -S "$ROOT" -B "$dir" -G Ninja "${launcher[@]}" "${options[@]}" >"$dir/build.log" 2>&1; then
-        tail -n 40 "$dir/build.log" >&2
-        die "cmake failed; the whole log is in $dir/build.log"
-    fi
-    if ! ninja -C "$dir" -j "$(jobs_max)" -k "${NOVA_FAILURES_MAX:-1}" "$@" 2>&1 | tee -a "$dir/build.log" | ninja_progress; then
-        grep -A 30 -m 3 -E '(error|warning): ' "$dir/build.log" >&2 || tail -n 40 "$dir/build.log" >&2
-        die "the build failed; the whole log is in $dir/build.log"
-    fi
+    configure_tree "$dir" "${options[@]}"
+    build_targets "$dir" "${@:2}"
 }
 
 # ninja_progress: passes on the first of ninja's lines in each tenth of the work.

@@ -30,6 +30,7 @@ set_property(CACHE NOVA_SANITIZE PROPERTY STRINGS "" address thread memory)
 option(NOVA_ANALYZE "gcc's static analyzer instead of a usable build" OFF)
 option(NOVA_COVERAGE "Count executed lines, for tools/internal/coverage (gcc)" OFF)
 option(NOVA_LINES_ONLY "Debug information for stack traces only, which compiles sooner" OFF)
+option(NOVA_LTO "Link-time optimization of the node, in gcc's release build" ON)
 option(NOVA_SIMULATE "As fast as this machine can, without hardening, for tools/stress/sim" OFF)
 
 # Warnings that depend on what the optimizer finds out: with sanitizers or the analyzer gcc finds out
@@ -68,9 +69,7 @@ elseif(NOVA_SANITIZE STREQUAL "")
     -O2 $<IF:$<BOOL:${NOVA_LINES_ONLY}>,-g1,-g>
     -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
     -fno-strict-overflow -fno-strict-aliasing -fno-delete-null-pointer-checks -fno-common -fPIC
-    -fvisibility=hidden -fno-plt
-    # No path of this machine in the binary: it is the same wherever it is built (tools/release/build-and-test).
-    -ffile-prefix-map=${CMAKE_SOURCE_DIR}/= -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
+    -fvisibility=hidden -fno-plt)
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
     target_compile_options(nova_flags INTERFACE -fcf-protection=full)
   endif()
@@ -120,6 +119,13 @@ else()
   target_link_options(nova_flags INTERFACE -fsanitize=${sanitizers})
 endif()
 
+# No path of this machine in an object: a build is reproducible (tools/release/build-and-test), and ccache serves every
+# checkout. ccache names the sources relative to the build tree. gcov needs the real paths.
+if(NOT NOVA_COVERAGE)
+  target_compile_options(nova_flags INTERFACE
+    -ffile-prefix-map=../= -ffile-prefix-map=${CMAKE_SOURCE_DIR}/= -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
+endif()
+
 if(NOVA_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "NOVA_FUZZ needs clang: -DCMAKE_C_COMPILER=clang")
@@ -155,7 +161,8 @@ function(nova_optimize_together program)
     target_compile_options(${library} PRIVATE -flto -ffat-lto-objects
       --param=max-inline-insns-auto=100 --param=inline-unit-growth=100)
   endforeach()
-  set_target_properties(${program} PROPERTIES NOVA_LTO ON)
+  # Only the link depends on the option, so that both kinds of tree share ccache's objects.
+  set_target_properties(${program} PROPERTIES NOVA_LTO ${NOVA_LTO})
   # The code is made at the link, which so needs the hardening too.
   target_link_options(${program} PRIVATE $<TARGET_PROPERTY:nova_flags,INTERFACE_COMPILE_OPTIONS>)
 endfunction()

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "checkout.h"
 #include "registry/file.h"
 #include "test.h"
 
@@ -294,8 +295,9 @@ static void test_init_refuses_a_broken_file(void **state) {
 static void test_settled_file(void **state) {
     (void)state;
     struct registry *registry = NULL;
-    const struct registry_file_cfg cfg = { TEST_VECTORS "/../fuzz/corpus/registry_file/full.json",
-                                           0 };
+    const struct registry_file_cfg cfg = {
+        checkout_path("tests/fuzz/corpus/registry_file", "full.json"), 0
+    };
     assert_ok(registry_file_init(&registry, &cfg, &why));
     struct auth_facts facts;
     for (int i = 0; i < 3; i++) {

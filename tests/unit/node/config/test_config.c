@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "checkout.h"
 #include "config/config.h"
 #include "test.h"
 
@@ -345,7 +346,7 @@ static void test_help_names_every_variable(void **state) {
 
 /* Gives the man page without its backslashes, to free. */
 static char *read_man_page(void) {
-    FILE *file = fopen(TEST_VECTORS "/../../src/node/app/nova-kms.1", "r");
+    FILE *file = fopen(checkout_path("src/node/app", "nova-kms.1"), "r");
     assert_non_null(file);
     char *text = calloc(1, MAN_PAGE_BYTES);
     assert_non_null(text);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files that earlier releases wrote are read for good: tests/vectors/backup-N is of version N, made with a
  * master secret of 32 bytes 0x42. */
+#include "checkout.h"
 #include "features/backup/restorer.h"
 #include "formats/backup_file.h"
 #include "keys/apps.h"
@@ -71,7 +72,7 @@ static void test_version_1(void **state) {
     struct store_record record;
     struct status why;
     struct store *s = fixture_open(1);
-    assert_ok(backup_file_open(&file, TEST_VECTORS "/backup-1", &why));
+    assert_ok(backup_file_open(&file, checkout_path("tests/vectors", "backup-1"), &why));
     assert_true(file.is_whole);
     assert_memory_equal(file.header.secret_hash, hash, sizeof(hash));
     bring_back(&file, s, &end);
