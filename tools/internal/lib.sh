@@ -6,7 +6,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
 # What is slow to make, and shared by all of a user's checkouts. Each entry is keyed by the content it was made from,
 # so the folder can be deleted at any time.
-CACHE=${NOVA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/nova-kms}
+CACHE=${NOVA_CACHE:-${XDG_CACHE_HOME:-~/.cache}/nova-kms}
 
 # say TEXT: one progress line.
 say() { printf '==> %s\n' "$*"; }

@@ -17,7 +17,8 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-CACHE = ROOT / ".cache/image"
+CACHE = Path(os.environ.get("NOVA_CACHE") or  # As in tools/internal/lib.sh.
+             Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "nova-kms"), "image")
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 AGE_S_MAX = 24 * 3600
 SUITES = {"12": "bookworm", "13": "trixie"}
@@ -145,10 +146,11 @@ def open_store(cache: Path = CACHE) -> Iterator[Store]:
     for tool in "buildah", "debootstrap", "unshare", "readelf":
         if shutil.which(tool, path=PATH) is None:
             raise Failure(f"{tool} is missing: run tools/setup --release")
-    if not cache.parent.exists():  # Under sudo, the user's other tools must still write there.
-        cache.parent.mkdir(exist_ok=True)
-        os.chown(cache.parent, ROOT.stat().st_uid, ROOT.stat().st_gid)
     cache = cache.resolve()
+    for folder in reversed(cache.parents):
+        if not folder.exists():  # Under sudo -E, the user's other tools must still write there.
+            folder.mkdir(exist_ok=True)
+            os.chown(folder, folder.parent.stat().st_uid, folder.parent.stat().st_gid)
     cache.mkdir(mode=0o700, exist_ok=True)  # The images contain set-user-ID programs.
     store = Store(cache / "store", cache / "ccache")
     store.objects.mkdir(exist_ok=True)
