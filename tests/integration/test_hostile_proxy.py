@@ -54,9 +54,8 @@ def test_any_reverse_proxy_carries_the_tunnel(node: harness.Node, kind: str, ver
         assert_works(node, web.url)
     assert web.heads == [("GET /novakms HTTP/1.1\r\nHost: %s:%d\r\nConnection: Upgrade\r\n"
                           "Upgrade: novakms\r\n\r\n" % web.address).encode()]
-    # The look at its certificate is the way already. This server prefers RSA-PSS under 1.2 too, which
-    # mbedTLS 3 offers for 1.3 and does not understand there.
-    assert web.connections == 1 or (kind, version) == ("rsa", TLS12)
+    # The probe's connection carries the tunnel. test_tls_versions.py counts those of TLS 1.2.
+    assert web.connections == 1 or version == TLS12
 
 
 def test_only_the_connect_proxy_knows_the_name(node: harness.Node) -> None:

@@ -107,7 +107,7 @@ class WebServer:
         with conn, contextlib.suppress(OSError):
             with self.context.wrap_socket(conn, server_side=True) as tls:
                 head = b""
-                while not head.endswith(b"\r\n\r\n"):
+                while b"\r\n\r\n" not in head:
                     data = tls.recv(4096)
                     if not data:
                         return

@@ -11,6 +11,7 @@
 
 #include <curl/curl.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 
 #define POLL_MS 200
@@ -19,9 +20,16 @@
 /* The file with the CA certificates, or empty for libcurl's own. Written once, by start_curl. */
 static char ca_file[PATH_MAX];
 
+/* The one TLS version that is offered to each hop: 1.2 if set, and otherwise 1.3. */
+struct offer {
+    bool is_server_tls12;
+    bool is_proxy_tls12; /* Matters only for an https:// proxy. */
+};
+
 struct http_client {
     struct http_client_cfg cfg;
     CURLM *multi;
+    struct offer offer; /* The last that worked. libcurl reuses a connection only for the same. */
 };
 
 /* A request in flight. */
@@ -31,7 +39,12 @@ struct transfer {
     CURL *easy;
     struct curl_slist *headers;
     struct curl_slist *proxy_headers;
-    size_t body_bytes; /* Capacity of the response's body. */
+    uint64_t started_at_ms;
+    struct offer offer;
+    bool has_retried_first_hop;
+    bool has_retried_tunnel;
+    bool has_connected; /* The request may have been sent. */
+    size_t body_bytes;  /* Capacity of the response's body. */
     size_t header_len;
     struct rc abort_rc; /* Why a callback aborted the transfer. */
     char error[CURL_ERROR_SIZE];
@@ -73,6 +86,17 @@ static size_t header_cb(char *data, size_t size, size_t count, void *ctx) {
     return request->header_cb == NULL || request->header_cb(request->ctx, line) ? line.len : 0;
 }
 
+/* Runs when a connection is ready, just before the request is sent on it. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl fixes the types. */
+static int connected_cb(void *ctx, char *peer_ip, char *own_ip, int peer_port, int own_port) {
+    (void)peer_ip;
+    (void)own_ip;
+    (void)peer_port;
+    (void)own_port;
+    ((struct transfer *)ctx)->has_connected = true;
+    return CURL_PREREQFUNC_OK;
+}
+
 /* ---- Options ---- */
 
 static RC set_number(const struct transfer *t, CURLoption option, long value) {
@@ -102,9 +126,21 @@ static RC set_connection(const struct transfer *t, const struct http_client_cfg 
     TRY(set_number(t, CURLOPT_FOLLOWLOCATION, 0));
     TRY(set_number(t, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1));
     TRY(set_number(t, CURLOPT_NOSIGNAL, 1)); /* Signals are not safe with threads. */
-    TRY(set_number(t, CURLOPT_TCP_KEEPALIVE, 1));
-    TRY(set_number(t, CURLOPT_CONNECTTIMEOUT_MS, (long)cfg->connect_timeout_ms));
-    return set_number(t, CURLOPT_TIMEOUT_MS, (long)t->request->timeout_ms);
+    return set_number(t, CURLOPT_TCP_KEEPALIVE, 1);
+}
+
+/* A server can make mbedTLS derive predictable keys if it offers two versions (CVE-2026-115490). */
+static RC set_version(const struct transfer *t, CURLoption option, bool is_tls12) {
+    return set_number(t, option,
+                      is_tls12 ? (long)CURL_SSLVERSION_TLSv1_2 | CURL_SSLVERSION_MAX_TLSv1_2
+                               : (long)CURL_SSLVERSION_TLSv1_3 | CURL_SSLVERSION_MAX_TLSv1_3);
+}
+
+/* To libcurl, 0 means no timeout. */
+static RC set_timeout(const struct transfer *t, CURLoption option, uint32_t timeout_ms,
+                      uint64_t spent_ms) {
+    ENSURE(timeout_ms == 0 || spent_ms < timeout_ms, TIMEOUT);
+    return set_number(t, option, timeout_ms == 0 ? 0 : (long)(timeout_ms - spent_ms));
 }
 
 static RC set_proxy(struct transfer *t) {
@@ -141,7 +177,9 @@ static RC set_callbacks(struct transfer *t) {
     TRY(set_pointer(t, CURLOPT_PRIVATE, t));
     TRY(set_pointer(t, CURLOPT_WRITEDATA, t));
     TRY(set_pointer(t, CURLOPT_HEADERDATA, t));
+    TRY(set_pointer(t, CURLOPT_PREREQDATA, t));
     TRY(set_pointer(t, CURLOPT_ERRORBUFFER, t->error));
+    ENSURE(curl_easy_setopt(t->easy, CURLOPT_PREREQFUNCTION, connected_cb) == CURLE_OK, NOMEM);
     ENSURE(curl_easy_setopt(t->easy, CURLOPT_WRITEFUNCTION, body_cb) == CURLE_OK, NOMEM);
     ENSURE(curl_easy_setopt(t->easy, CURLOPT_HEADERFUNCTION, header_cb) == CURLE_OK, NOMEM);
     return OK;
@@ -149,15 +187,45 @@ static RC set_callbacks(struct transfer *t) {
 
 /* ---- Transfers ---- */
 
+/* Starts an attempt with t->offer. All attempts share the timeouts. */
+static RC attempt(const struct http_client *client, struct transfer *t, uint64_t spent_ms) {
+    TRY(set_version(t, CURLOPT_SSLVERSION, t->offer.is_server_tls12));
+    TRY(set_version(t, CURLOPT_PROXY_SSLVERSION, t->offer.is_proxy_tls12));
+    TRY(set_timeout(t, CURLOPT_CONNECTTIMEOUT_MS, client->cfg.connect_timeout_ms, spent_ms));
+    TRY(set_timeout(t, CURLOPT_TIMEOUT_MS, t->request->timeout_ms, spent_ms));
+    t->header_len = 0;
+    ENSURE(curl_multi_add_handle(client->multi, t->easy) == CURLM_OK, NOMEM);
+    return OK;
+}
+
+/* Tries the other version, once for each hop, after a failed handshake. A rejected certificate has
+ * another code, and is final. Returns true if an attempt has started. */
+static bool retry(const struct http_client *client, struct transfer *t, CURLcode code) {
+    long tunnel_status = 0;
+    (void)curl_easy_getinfo(t->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
+    bool *has_retried = tunnel_status != 0 ? &t->has_retried_tunnel : &t->has_retried_first_hop;
+    if (code != CURLE_SSL_CONNECT_ERROR || t->has_connected || *has_retried) {
+        return false;
+    }
+    *has_retried = true;
+    t->offer.is_server_tls12 = !t->offer.is_server_tls12;
+    if (tunnel_status == 0) { /* libcurl does not say whether the first hop was a proxy. */
+        t->offer.is_proxy_tls12 = !t->offer.is_proxy_tls12;
+    }
+    return curl_multi_remove_handle(client->multi, t->easy) == CURLM_OK &&
+           attempt(client, t, clock_mono_ms() - t->started_at_ms).err == E_OK;
+}
+
 static RC start(const struct http_client *client, struct transfer *t) {
+    t->started_at_ms = clock_mono_ms();
+    t->offer = client->offer;
     t->easy = curl_easy_init();
     ENSURE(t->easy != NULL, NOMEM);
     TRY(set_connection(t, &client->cfg));
     TRY(set_proxy(t));
     TRY(set_message(t));
     TRY(set_callbacks(t));
-    ENSURE(curl_multi_add_handle(client->multi, t->easy) == CURLM_OK, NOMEM);
-    return OK;
+    return attempt(client, t, 0);
 }
 
 static RC rc_of(CURLcode code) {
@@ -192,16 +260,26 @@ static void finish(const struct transfer *t, CURLcode code) {
                       sizeof(response->detail));
 }
 
-static void collect_finished(const struct http_client *client) {
+/* Returns the number of transfers that have started again. */
+static int collect_finished(struct http_client *client) {
     int left = 0;
+    int retry_count = 0;
     const CURLMsg *message = NULL;
     while ((message = curl_multi_info_read(client->multi, &left)) != NULL) {
         struct transfer *t = NULL;
-        if (message->msg == CURLMSG_DONE &&
-            curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &t) == CURLE_OK) {
-            finish(t, message->data.result);
+        if (message->msg != CURLMSG_DONE ||
+            curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &t) != CURLE_OK) {
+            continue;
+        }
+        const CURLcode code = message->data.result; /* A retry frees the message. */
+        if (retry(client, t, code)) {
+            retry_count++;
+        } else {
+            client->offer = t->has_connected ? t->offer : client->offer;
+            finish(t, code);
         }
     }
+    return retry_count;
 }
 
 static void transfer_close(const struct http_client *client, struct transfer *t) {
@@ -232,7 +310,7 @@ void http_client_send(struct http_client *client, const struct http_client_reque
     }
     while (running > 0 && !is_stopped(client) &&
            curl_multi_perform(client->multi, &running) == CURLM_OK) {
-        collect_finished(client);
+        running += collect_finished(client);
         if (running > 0) {
             (void)curl_multi_poll(client->multi, NULL, 0, POLL_MS, NULL); /* It only waits. */
         }

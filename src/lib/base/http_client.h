@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A blocking HTTP/1.1 client, and the only code that makes requests with libcurl. Servers are
  * untrusted: every response is bounded in size and time, and redirects are never followed.
- * Connections stay open between requests. A client has one owner thread. */
+ * Connections stay open between requests. A client has one owner thread.
+ *
+ * Each handshake offers one TLS version: at first 1.3, and later the last that worked. If it fails
+ * before the request was sent, and not because of the certificate, the other of 1.2 and 1.3 is tried
+ * within the same timeouts. */
 #pragma once
 
 #include <stdatomic.h>

@@ -271,7 +271,7 @@ static void on_answer(uv_poll_t *poll, int status, int events) {
                                  : net_tunnel_step(d->tunnel, d->fd, &why);
     if (rc.err == E_AGAIN) {
         await_answer(d);
-    } else if (rc.err == E_MALFORMED && d->is_through && net_upgrade_retry(d->upgrade)) {
+    } else if (rc.err != E_OK && d->is_through && net_upgrade_retry(d->upgrade)) {
         reconnect(d);
     } else if (rc.err != E_OK) {
         d->wire.refusal_code = d->is_through ? net_upgrade_code(d->upgrade) : 0;

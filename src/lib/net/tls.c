@@ -29,6 +29,8 @@ struct tls {
     uint64_t other_unix_s; /* The alternative time at which the binding was valid, or 0. */
     bool has_certificate;
     bool is_peer_good;
+    bool is_version_refused;
+    bool is_downgraded; /* This client offered TLS 1.2 to a server that has TLS 1.3. */
     struct status peer_why;
 };
 
@@ -141,6 +143,24 @@ static bool is_dns_name(const char *host) {
     return inet_pton(AF_INET, host, &address) != 1 && inet_pton(AF_INET6, host, &address) != 1;
 }
 
+#if MBEDTLS_VERSION_MAJOR >= 3
+/* A server that has TLS 1.3 marks the random value that it signs under TLS 1.2 (RFC 8446, section
+ * 4.1.3). mbedTLS checks the mark only if it offered both versions, and shows the value only here. */
+/* NOLINTNEXTLINE(readability-function-size): mbedTLS fixes the parameters. */
+static void detect_downgrade_cb(void *ctx, mbedtls_ssl_key_export_type type,
+                                const unsigned char *secret, size_t secret_len,
+                                const unsigned char client_random[32],
+                                const unsigned char server_random[32], mbedtls_tls_prf_types prf) {
+    (void)type;
+    (void)secret;
+    (void)secret_len;
+    (void)client_random;
+    (void)prf;
+    struct tls *tls = ctx;
+    tls->is_downgraded = span_equal((struct span){ server_random + 24, 8 }, SPAN_LIT("DOWNGRD\1"));
+}
+#endif
+
 RC tls_client_init(struct tls **out, struct tls_config *config, const char *host,
                    tls_check_cb check, void *ctx) {
     ASSERT(!config->is_server);
@@ -153,6 +173,11 @@ RC tls_client_init(struct tls **out, struct tls_config *config, const char *host
     TRY(session_init(out, own != NULL ? own : config));
     (*out)->check = check;
     (*out)->check_ctx = ctx;
+#if MBEDTLS_VERSION_MAJOR >= 3
+    if (!config->offers_tls13 && !config->is_carrier) {
+        mbedtls_ssl_set_export_keys_cb(&(*out)->ssl, detect_downgrade_cb, *out);
+    }
+#endif
     const char *name = host != NULL && is_dns_name(host) ? host : NULL;
     if (mbedtls_ssl_set_hostname(&(*out)->ssl, name) != 0) {
         tls_close(out);
@@ -225,10 +250,18 @@ static RC check_tee_proof(struct tls *tls) {
 }
 
 RC tls_handshake(struct tls *tls, struct tls_io *io) {
+    const size_t out_len = io->out.len;
     tls->io = io;
     int ret = mbedtls_ssl_handshake(&tls->ssl);
     tls->io = NULL;
+    if (tls->is_downgraded) {
+        io->out.len = out_len; /* This flight has our certificate, unencrypted. */
+        return fail(tls, ERR(MALFORMED),
+                    "the server supports TLS 1.3, but something on the network path refused it");
+    }
     if (ret != 0) {
+        tls->is_version_refused = ret == MBEDTLS_ERR_SSL_FATAL_ALERT_MESSAGE &&
+                                  tls->config->offers_tls13 && !tls->has_certificate;
         return explain(tls, ret);
     }
     bool is_client = !tls->config->is_server && !tls->config->is_carrier;
@@ -296,6 +329,10 @@ void tls_finish(struct tls *tls, struct tls_io *io) {
 
 bool tls_is_up(const struct tls *tls) {
     return tls->record_plain_max > 0;
+}
+
+bool tls_is_version_refused(const struct tls *tls) {
+    return tls->is_version_refused;
 }
 
 const char *tls_alpn(const struct tls *tls) {

@@ -7,6 +7,10 @@
  * AES-256-GCM, X25519 and P-256 are allowed. Renegotiation, tickets, resumption and early data are
  * off.
  *
+ * A client offers exactly one version on each connection, because a server can make mbedTLS derive
+ * predictable keys in a client that offers two (CVE-2026-115490). TLS 1.2 takes a second
+ * connection; see tls_config_fallback.
+ *
  * Several threads may share a tls_config. A session is used by one thread at a time. */
 #pragma once
 
@@ -61,7 +65,7 @@ struct tls_client_cfg {
     struct identity_credential *credential; /* One reference is added. NULL: an anonymous client. */
     struct tls_verify_cfg verify;
     const char *alpn; /* The only protocol offered. Must outlive the config. */
-    /* Require TLS 1.3 if the library has it. TLS 1.2 reveals the client's wallet to observers. */
+    /* Have no fallback to TLS 1.2, which reveals the client's wallet to observers. */
     bool needs_tls13;
     /* Proves the enclave key to each server that makes an offer, inside the handshake and after the
      * server was accepted; the handshake blocks meanwhile. If that fails, the handshake fails only
@@ -77,9 +81,14 @@ RC tls_config_client(struct tls_config **out, const struct tls_client_cfg *cfg);
 
 /* Creates a client configuration for a carrier: an outer session that only tunnels another one. It
  * neither presents nor verifies a certificate, because security rests on the inner session.
- * only_tls12 restricts it to TLS 1.2, for servers that would otherwise sign with RSA-PSS under 1.2.
  * Errors: CRYPTO, NOMEM. */
-RC tls_config_carrier(struct tls_config **out, bool only_tls12);
+RC tls_config_carrier(struct tls_config **out);
+
+/* The configuration of a client or carrier offers only the library's newest version. Returns the
+ * borrowed configuration that offers only TLS 1.2 instead, or NULL if there is none: the library
+ * lacks TLS 1.3, needs_tls13 is set, or config is itself a fallback. Except on a carrier, such a
+ * handshake fails if the server turns out to support TLS 1.3. */
+struct tls_config *tls_config_fallback(const struct tls_config *config);
 
 /* Adds a reference. Thread-safe. */
 struct tls_config *tls_config_ref(struct tls_config *config);
@@ -124,6 +133,9 @@ void tls_finish(struct tls *tls, struct tls_io *io);
 
 /* Returns true if the handshake is complete. */
 bool tls_is_up(const struct tls *tls);
+/* Returns true if a client offered TLS 1.3 and got an alert before any certificate. A server that
+ * has only TLS 1.2 responds in this way. */
+bool tls_is_version_refused(const struct tls *tls);
 /* Returns the negotiated protocol after the handshake, or NULL if the client offered none. */
 const char *tls_alpn(const struct tls *tls);
 /* Returns the identity that the peer's certificate proved, or NULL if the certificate is missing or

@@ -8,6 +8,8 @@
 #include "crypto/random.h"
 #include "net/tls_internal.h"
 
+#define HAS_TLS13 (MBEDTLS_VERSION_MAJOR >= 3)
+
 /* Lists that mbedTLS keeps pointers to. AES-256-GCM only. */
 static const int suites[] = {
 #if MBEDTLS_VERSION_MAJOR >= 3
@@ -46,8 +48,7 @@ static const int carrier_suites[] = {
 };
 
 #if MBEDTLS_VERSION_MAJOR >= 3
-/* mbedTLS 3.6.6 accepts RSA-PSS only under TLS 1.3, which forbids PKCS#1. Servers that honor this
- * order pick a scheme that works; the others must not be offered PSS with TLS 1.2. */
+/* mbedTLS 3.6.6 accepts RSA-PSS only under TLS 1.3, so it is not offered with TLS 1.2. */
 #define TLS12_SIGNATURES                                                                  \
     MBEDTLS_TLS1_3_SIG_ECDSA_SECP256R1_SHA256, MBEDTLS_TLS1_3_SIG_ECDSA_SECP384R1_SHA384, \
         MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA256, MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA384,         \
@@ -60,10 +61,15 @@ static const uint16_t carrier_signatures[] = { TLS12_SIGNATURES,
                                                MBEDTLS_TLS1_3_SIG_NONE };
 #endif
 
-static void restrict_version(mbedtls_ssl_config *conf) {
+/* The only place that sets versions. Only a server gets a range. */
+static void restrict_version(struct tls_config *config) {
+    mbedtls_ssl_config *conf = &config->conf;
 #if MBEDTLS_VERSION_MAJOR >= 3
-    mbedtls_ssl_conf_min_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_2);
-    mbedtls_ssl_conf_max_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_3);
+    const mbedtls_ssl_protocol_version version =
+        config->offers_tls13 ? MBEDTLS_SSL_VERSION_TLS1_3 : MBEDTLS_SSL_VERSION_TLS1_2;
+    mbedtls_ssl_conf_min_tls_version(conf, version);
+    mbedtls_ssl_conf_max_tls_version(conf,
+                                     config->is_server ? MBEDTLS_SSL_VERSION_TLS1_3 : version);
     mbedtls_ssl_conf_tls13_key_exchange_modes(conf, MBEDTLS_SSL_TLS1_3_KEY_EXCHANGE_MODE_EPHEMERAL);
 #else
     mbedtls_ssl_conf_min_version(conf, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
@@ -88,30 +94,13 @@ static void restrict_algorithms(mbedtls_ssl_config *conf) {
 }
 
 /* Allows the algorithms that real proxies use. A carrier does not authenticate its peer. */
-static void accept_anybody(mbedtls_ssl_config *conf) {
+static void accept_anybody(struct tls_config *config) {
+    mbedtls_ssl_config *conf = &config->conf;
 #if MBEDTLS_VERSION_MAJOR >= 3
-    mbedtls_ssl_conf_sig_algs(conf, carrier_signatures);
+    mbedtls_ssl_conf_sig_algs(conf, config->offers_tls13 ? carrier_signatures : tls12_signatures);
 #endif
     mbedtls_ssl_conf_ciphersuites(conf, carrier_suites);
     mbedtls_ssl_conf_authmode(conf, MBEDTLS_SSL_VERIFY_NONE);
-}
-
-static void offer_only_tls12(mbedtls_ssl_config *conf) {
-#if MBEDTLS_VERSION_MAJOR >= 3
-    mbedtls_ssl_conf_max_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_2);
-    mbedtls_ssl_conf_sig_algs(conf, tls12_signatures);
-#else
-    (void)conf; /* mbedTLS 2 has only TLS 1.2. */
-#endif
-}
-
-/* Does nothing if the library lacks TLS 1.3. */
-static void require_tls13(mbedtls_ssl_config *conf) {
-#if MBEDTLS_VERSION_MAJOR >= 3
-    mbedtls_ssl_conf_min_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_3);
-#else
-    (void)conf;
-#endif
 }
 
 /* mbedTLS 2 computes tables for the key's curve at its first signature and keeps them with the key:
@@ -151,10 +140,10 @@ static RC fill(struct tls_config *config, struct identity_credential *credential
     ENSURE(mbedtls_ssl_config_defaults(conf, endpoint, MBEDTLS_SSL_TRANSPORT_STREAM,
                                        MBEDTLS_SSL_PRESET_DEFAULT) == 0,
            CRYPTO);
-    restrict_version(conf);
+    restrict_version(config);
     mbedtls_ssl_conf_rng(conf, random_mbedtls, NULL);
     if (config->is_carrier) {
-        accept_anybody(conf);
+        accept_anybody(config);
     } else {
         restrict_algorithms(conf);
         /* The session's verify callback decides: there is no authority to chain to. */
@@ -200,38 +189,56 @@ RC tls_config_server(struct tls_config **out, const struct tls_server_cfg *cfg) 
     return OK;
 }
 
-RC tls_config_client(struct tls_config **out, const struct tls_client_cfg *cfg) {
+/* Creates a client or carrier that offers one version, with the other settings of `like`. */
+static RC copy_client(struct tls_config **out, const struct tls_config *like, bool offers_tls13,
+                      struct identity_credential *credential) {
     *out = NULL;
-    ENSURE(cfg->alpn != NULL, BAD_CONFIG);
-    ENSURE(cfg->prover.encrypt == NULL || cfg->credential != NULL, BAD_CONFIG);
-    AUTO(tls_config_close) struct tls_config *config = new_config(false, &cfg->verify);
+    AUTO(tls_config_close) struct tls_config *config = new_config(false, &like->verify);
     ENSURE(config != NULL, NOMEM);
-    config->alpn[0] = cfg->alpn;
-    config->needs_tls13 = cfg->needs_tls13;
-    config->prover = cfg->prover;
-    TRY(fill(config, cfg->credential, config->alpn));
-    if (cfg->needs_tls13) {
-        require_tls13(&config->conf);
+    config->is_carrier = like->is_carrier;
+    config->alpn[0] = like->alpn[0];
+    config->prover = like->prover;
+    config->offers_tls13 = offers_tls13;
+    TRY(fill(config, credential, config->alpn));
+    *out = config;
+    config = NULL;
+    return OK;
+}
+
+static RC make_client(struct tls_config **out, const struct tls_client_cfg *cfg, bool is_carrier) {
+    const struct tls_config like = { .verify = cfg->verify,
+                                     .is_carrier = is_carrier,
+                                     .alpn = { cfg->alpn },
+                                     .prover = cfg->prover };
+    AUTO(tls_config_close) struct tls_config *config = NULL;
+    TRY(copy_client(&config, &like, HAS_TLS13, cfg->credential));
+    if (config->offers_tls13 && !cfg->needs_tls13) {
+        TRY(copy_client(&config->fallback, &like, false, cfg->credential));
     }
     *out = config;
     config = NULL;
     return OK;
 }
 
-RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared) {
+RC tls_config_client(struct tls_config **out, const struct tls_client_cfg *cfg) {
     *out = NULL;
-    AUTO(tls_config_close) struct tls_config *config = new_config(false, &shared->verify);
-    ENSURE(config != NULL, NOMEM);
-    config->alpn[0] = shared->alpn[0];
-    config->needs_tls13 = shared->needs_tls13;
-    config->prover = shared->prover;
-    TRY(fill(config, NULL, config->alpn));
-    if (config->needs_tls13) {
-        require_tls13(&config->conf);
-    }
-    config->credential = identity_credential_ref(shared->credential);
-    *out = config;
-    config = NULL;
+    ENSURE(cfg->alpn != NULL, BAD_CONFIG);
+    ENSURE(cfg->prover.encrypt == NULL || cfg->credential != NULL, BAD_CONFIG);
+    return make_client(out, cfg, false);
+}
+
+RC tls_config_carrier(struct tls_config **out) {
+    *out = NULL;
+    return make_client(out, &(struct tls_client_cfg){ .alpn = TLS_ALPN_HTTP }, true);
+}
+
+struct tls_config *tls_config_fallback(const struct tls_config *config) {
+    return config->fallback;
+}
+
+RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared) {
+    TRY(copy_client(out, shared, shared->offers_tls13, NULL));
+    (*out)->credential = identity_credential_ref(shared->credential);
     return OK;
 }
 
@@ -260,22 +267,6 @@ RC tls_config_present(struct tls_config *config, const mbedtls_x509_crt *server,
     return OK;
 }
 
-RC tls_config_carrier(struct tls_config **out, bool only_tls12) {
-    *out = NULL;
-    const struct tls_verify_cfg nobody = { 0 };
-    AUTO(tls_config_close) struct tls_config *config = new_config(false, &nobody);
-    ENSURE(config != NULL, NOMEM);
-    config->is_carrier = true;
-    config->alpn[0] = TLS_ALPN_HTTP;
-    TRY(fill(config, NULL, config->alpn));
-    if (only_tls12) {
-        offer_only_tls12(&config->conf);
-    }
-    *out = config;
-    config = NULL;
-    return OK;
-}
-
 struct tls_config *tls_config_ref(struct tls_config *config) {
     atomic_fetch_add_explicit(&config->ref_count, 1, memory_order_relaxed);
     return config;
@@ -284,13 +275,15 @@ struct tls_config *tls_config_ref(struct tls_config *config) {
 void tls_config_close(struct tls_config **config) {
     struct tls_config *c = *config;
     *config = NULL;
-    if (c == NULL || atomic_fetch_sub_explicit(&c->ref_count, 1, memory_order_acq_rel) != 1) {
-        return;
+    /* Freeing a configuration releases its reference to the fallback. */
+    while (c != NULL && atomic_fetch_sub_explicit(&c->ref_count, 1, memory_order_acq_rel) == 1) {
+        struct tls_config *fallback = c->fallback;
+        mbedtls_ssl_config_free(&c->conf);
+        mbedtls_x509_crt_free(&c->proven_crt);
+        identity_credential_close(&c->credential);
+        free(c);
+        c = fallback;
     }
-    mbedtls_ssl_config_free(&c->conf);
-    mbedtls_x509_crt_free(&c->proven_crt);
-    identity_credential_close(&c->credential);
-    free(c);
 }
 
 struct identity_credential *tls_config_credential(const struct tls_config *config) {

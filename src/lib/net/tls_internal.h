@@ -16,7 +16,8 @@ struct tls_config {
     bool is_server;
     bool is_carrier;     /* A client that does not authenticate the server. */
     const char *alpn[2]; /* A client's own list. */
-    bool needs_tls13;
+    bool offers_tls13;   /* A client offers only TLS 1.3 if this is set, and otherwise only 1.2. */
+    struct tls_config *fallback; /* Owned. May be NULL. */
     tls_tee_verify_fn tee_verify;
     struct identity_tee_prover prover;
     mbedtls_x509_crt proven_crt; /* Only in a single session's configuration. */

@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include <mbedtls/version.h>
-
 #include "base/secret.h"
 #include "net/head.h"
 
@@ -19,7 +17,8 @@
 struct net_upgrade {
     struct tls *tls;
     struct net_target target;
-    bool only_tls12;
+    struct tls_config *config;
+    bool is_retry;
     bool is_over; /* All that is left is to send `out`. */
     bool is_node;
     uint8_t out[TLS_RECORD_BYTES_MAX];
@@ -186,10 +185,8 @@ bool net_upgrade_wants_to_write(const struct net_upgrade *upgrade) {
 /* ---- Lifecycle ---- */
 
 /* Makes a session and its hello. */
-static RC begin(struct net_upgrade *u) {
-    AUTO(tls_config_close) struct tls_config *config = NULL;
+static RC begin(struct net_upgrade *u, struct tls_config *config) {
     struct status why;
-    TRY(tls_config_carrier(&config, u->only_tls12));
     TRY(tls_client_init(&u->tls, config, u->target.host, NULL, NULL));
     struct rc rc = feed(u, SPAN_EMPTY, &why);
     ENSURE(rc.err == E_AGAIN, CRYPTO);
@@ -201,13 +198,14 @@ unsigned net_upgrade_code(const struct net_upgrade *upgrade) {
 }
 
 bool net_upgrade_retry(struct net_upgrade *upgrade) {
-    bool is_tls12 = !tls_is_up(upgrade->tls) && tls_version(upgrade->tls) == 12;
-    if (!is_tls12 || upgrade->only_tls12) {
+    struct tls_config *fallback = tls_config_fallback(upgrade->config);
+    /* Some reverse proxies disconnect without an alert, so any failed handshake counts. */
+    if (fallback == NULL || upgrade->is_retry || tls_is_up(upgrade->tls)) {
         return false;
     }
     tls_close(&upgrade->tls);
-    upgrade->only_tls12 = true;
-    return begin(upgrade).err == E_OK;
+    upgrade->is_retry = true;
+    return begin(upgrade, fallback).err == E_OK;
 }
 
 RC net_upgrade_init(struct net_upgrade **out, const struct net_target *target) {
@@ -215,8 +213,8 @@ RC net_upgrade_init(struct net_upgrade **out, const struct net_target *target) {
     AUTO(net_upgrade_close) struct net_upgrade *u = calloc(1, sizeof(*u));
     ENSURE(u != NULL, NOMEM);
     u->target = *target;
-    u->only_tls12 = MBEDTLS_VERSION_MAJOR < 3; /* mbedTLS 2 has only TLS 1.2. */
-    TRY(begin(u));
+    TRY(tls_config_carrier(&u->config));
+    TRY(begin(u, u->config));
     *out = u;
     u = NULL;
     return OK;
@@ -225,6 +223,7 @@ RC net_upgrade_init(struct net_upgrade **out, const struct net_target *target) {
 void net_upgrade_close(struct net_upgrade **upgrade) {
     if (*upgrade != NULL) {
         tls_close(&(*upgrade)->tls);
+        tls_config_close(&(*upgrade)->config);
         secret_wipe(*upgrade, sizeof(**upgrade));
         free(*upgrade);
         *upgrade = NULL;

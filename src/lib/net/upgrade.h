@@ -22,8 +22,8 @@ bool net_upgrade_wants_to_write(const struct net_upgrade *upgrade);
 RC net_upgrade_step(struct net_upgrade *upgrade, int fd, struct status *why);
 /* Returns the HTTP status of the response, or 0 if there is none. */
 unsigned net_upgrade_code(const struct net_upgrade *upgrade);
-/* After MALFORMED: returns true if a retry with TLS 1.2 only may succeed, and prepares upgrade for
- * the new connection. */
+/* After a final error: returns true if it was the handshake with TLS 1.3 that failed, and prepares
+ * upgrade for a new connection with TLS 1.2. */
 bool net_upgrade_retry(struct net_upgrade *upgrade);
 /* After OK: returns the carrier session for all further traffic on fd; the caller owns it. Returns
  * NULL if the node itself answered; the caller must then reconnect. */

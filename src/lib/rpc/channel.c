@@ -227,6 +227,7 @@ static void want_link(struct rpc_channel *c) {
 static void connect_failed(struct rpc_channel *c, const struct rpc_outcome *outcome) {
     channel_back_off(c);
     c->knows_node = false;
+    c->falls_back = false;
     c->last_failure = outcome->status;
     struct channel_call *call = NULL;
     struct channel_call *next_call = NULL;

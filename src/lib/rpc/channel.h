@@ -13,7 +13,8 @@
  * because only the caller knows whether that is safe.
  *
  * The server's wallet is checked during the TLS handshake, before any request is sent. No call
- * starts on a connection after the server's binding has expired.
+ * starts on a connection after the server's binding has expired. If the server refuses TLS 1.3, the
+ * channel connects once more with tls_config_fallback, while the calls wait with their deadlines.
  *
  * A channel belongs to its loop's thread; call every function on that thread. */
 #pragma once

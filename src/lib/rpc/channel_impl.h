@@ -105,6 +105,7 @@ struct rpc_channel {
 
     struct net_dial *dial;
     bool knows_node; /* The node itself answered at the URL, and the last handshake succeeded. */
+    bool falls_back; /* The dial in progress is for the second attempt, with TLS 1.2. */
     struct channel_link *current; /* Takes new calls, once open. Also in links. */
     struct channel_link *links;
     size_t link_count;

@@ -413,6 +413,13 @@ static struct rpc_outcome failure_before_open(const struct channel_link *link) {
     return outcome;
 }
 
+/* Returns true if waiting calls need a second connection, with TLS 1.2. None of them was sent. */
+static bool needs_fallback(const struct channel_link *link) {
+    const struct tls *tls = net_conn_tls(link->conn);
+    return tls != NULL && tls_is_version_refused(tls) && link->channel->queue != NULL &&
+           tls_config_fallback(link->channel->tls) != NULL;
+}
+
 static void on_closed(struct net_conn *conn) {
     struct channel_link *link = net_conn_user(conn);
     struct rpc_channel *c = link->channel;
@@ -431,6 +438,11 @@ static void on_closed(struct net_conn *conn) {
     end_calls_above(link, 0, &lost);
     if (c->is_closing) {
         c->ops->let_go(c);
+    } else if (needs_fallback(link)) {
+        c->falls_back = true;
+        c->knows_node = !link->is_carried;
+        c->ops->want_link(c);
+        channel_deliver(c);
     } else if (!link->is_open) {
         c->ops->connect_failed(c, &unmade);
         channel_deliver(c);
@@ -487,8 +499,11 @@ RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire) {
      * The window bounds the output instead. */
     cfg.limits.output_bytes_max = 2 * (CHANNEL_WINDOW_BYTES + c->cfg.frame_bytes_max);
     cfg.limits.backlog_bytes_max = cfg.limits.output_bytes_max;
+    struct tls_config *fallback = c->falls_back ? tls_config_fallback(c->tls) : NULL;
+    struct tls_config *config = fallback != NULL ? fallback : c->tls;
+    c->falls_back = false;
     struct rc rc = link == NULL ? ERR(NOMEM)
-                                : tls_client_init(&cfg.tls, c->tls, c->target.host, c->cfg.check,
+                                : tls_client_init(&cfg.tls, config, c->target.host, c->cfg.check,
                                                   c->cfg.check_ctx);
     if (rc.err != E_OK) {
         (void)close(cfg.fd);

@@ -563,6 +563,20 @@ static void test_config(void **state) {
     identity_credential_close(&credential);
 }
 
+static void test_only_one_fallback_and_none_if_tls13_is_needed(void **state) {
+    (void)state;
+    struct tls_client_cfg cfg = { .alpn = TLS_ALPN_NOVAKMS, .needs_tls13 = true };
+    AUTO(tls_config_close) struct tls_config *strict = NULL;
+    AUTO(tls_config_close) struct tls_config *usual = NULL;
+    assert_ok(tls_config_client(&strict, &cfg));
+    assert_null(tls_config_fallback(strict));
+    cfg.needs_tls13 = false;
+    assert_ok(tls_config_client(&usual, &cfg));
+    const struct tls_config *fallback = tls_config_fallback(usual);
+    assert_int_equal(fallback != NULL, MBEDTLS_VERSION_MAJOR >= 3);
+    assert_true(fallback == NULL || tls_config_fallback(fallback) == NULL);
+}
+
 #ifdef TEST_ACCELERATED
 #include "accel/curves.h"
 #include "crypto/aes_gcm.h"
@@ -636,6 +650,7 @@ int main(void) {
         cmocka_unit_test(test_when_no_proof_is_made),
         cmocka_unit_test(test_a_certificate_with_an_offer_fits),
         cmocka_unit_test(test_config),
+        cmocka_unit_test(test_only_one_fallback_and_none_if_tls13_is_needed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
