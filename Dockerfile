@@ -6,10 +6,10 @@
 #
 # The platform passes no build arguments, so the defaults below are the chain, the contracts and the app id of the
 # platform's KMS. Change them here for another registry or app. The platform keeps ENV, WORKDIR and ENTRYPOINT,
-# ignores USER and EXPOSE, and adds its own runtime to the image.
+# ignores EXPOSE, and adds its own runtime to the image.
 #
-# The node needs permission to lock its memory, which root in an enclave has. Elsewhere:
-# docker run --ulimit memlock=-1:-1.
+# Do not add USER. The platform's newer runtime applies it, and in an enclave only root may lock the node's memory.
+# The node drops root itself. Outside an enclave: docker run --ulimit memlock=-1:-1.
 #
 # tools/release/image builds this file with buildah, and needs neither Docker nor a container registry.
 
@@ -95,6 +95,5 @@ COPY --from=build /image/ /
 # twice: to HTTP connections and to TLS sessions. See docs/operators/deployment.md, "Connections".
 ENV NODE_CONNECTIONS_MAX=192
 WORKDIR /
-USER 10001:10001
 EXPOSE 8000 8443
 ENTRYPOINT ["/usr/local/bin/nova-kms"]

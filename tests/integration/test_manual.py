@@ -53,6 +53,8 @@ def test_the_tutorials_entry_points_fit_the_agent(reader: manual.Reader, dockerf
     assert words[words.index("--wait") + 1] == "1d"
     production = (ROOT / "Dockerfile").read_text()
     assert all("\nWORKDIR /" in text.split("\nFROM ")[-1] for text in (dockerfile, production))
+    # The platform's runtime may apply USER, and only root can lock memory in an enclave.
+    assert all("\nUSER " not in text for text in (dockerfile, production))
     for option, argument in ("--registry", "APP_REGISTRY"), ("--kms-app-id", "APP_ID"):
         assert f"ARG NOVA_KMS_{argument}={words[words.index(option) + 1]}\n" in production
 

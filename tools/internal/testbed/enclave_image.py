@@ -39,6 +39,7 @@ class Image:
     root: pathlib.Path
     env: dict[str, str] = dataclasses.field(default_factory=dict)
     workdir: str = "/"
+    user: tuple[int, int] = 0, 0  # The ids of the user and the group.
     entrypoint: list[str] = dataclasses.field(default_factory=list)
 
     @classmethod
@@ -46,12 +47,12 @@ class Image:
         image = cls(root)
         text = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
         stage = re.split(r"^\s*FROM\s", text, flags=re.M | re.I)[-1]
-        for word, rest in re.findall(r"^\s*(ENV|WORKDIR|ENTRYPOINT)\s+(.*\S)", stage, re.M | re.I):
+        for word, rest in re.findall(r"^\s*(ENV|USER|WORKDIR|ENTRYPOINT)\s+(.*\S)", stage, re.M | re.I):
             try:
                 image._apply(word.upper(), rest)
             except ValueError as error:
                 raise Failure(f"Dockerfile: {word} {rest}: write literal values, in the forms "
-                              'ENV NAME=VALUE and ENTRYPOINT ["PROGRAM"]') from error
+                              'ENV NAME=VALUE, USER UID:GID and ENTRYPOINT ["PROGRAM"]') from error
         if not image.entrypoint:
             raise Failure("Dockerfile: the last stage has no ENTRYPOINT")
         return image
@@ -63,6 +64,9 @@ class Image:
             for item in shlex.split(rest):
                 name, value = item.split("=", 1)
                 self.env[name] = value
+        elif word == "USER":
+            uid, gid = rest.split(":")
+            self.user = int(uid), int(gid)
         elif word == "WORKDIR":
             self.workdir = os.path.join(self.workdir, rest)
         else:
@@ -147,7 +151,7 @@ def config(image: Image, odyn_port: int) -> Iterator[Entry]:
     """The lists that tools/simulators/enclave-guest/init.c reads."""
     env = [f"{name}={value}" for name, value in {**image.env, **RUNTIME_ENV}.items()]
     lists = {"odyn_port": [str(odyn_port)], "workdir": [image.workdir], "env": env,
-             "cmd": image.entrypoint}
+             "user": [str(number) for number in image.user], "cmd": image.entrypoint}
     yield "config", stat.S_IFDIR | 0o755, b""
     for name, items in lists.items():
         yield "config/" + name, stat.S_IFREG | 0o644, b"".join(item.encode() + b"\0" for item in items)

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The first process of an enclave that tools/simulators/enclave emulates. It stands in for AWS's init and the
  * platform's runtime: it sets the clock from the parent, starts odyn-sim, relays the platform's
- * ports, and runs the image's entry point as root. The machine stops when either program exits.
+ * ports, and runs the image's entry point as its USER, by default root, as the newer runtime does.
+ * The machine stops when either program exits.
  *
  * tools/internal/testbed/enclave_image.py writes the files that it reads:
  *
  *   /modules/   the kernel's vsock driver, loaded in the order of the names
  *   /odyn-sim   a static program
- *   /config/    odyn_port, workdir, env and cmd, each a list of NUL-terminated strings
+ *   /config/    odyn_port, workdir, user, env and cmd, each a list of NUL-terminated strings
  *   /rootfs/    the image, unchanged */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <grp.h>
 #include <net/if.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -162,9 +164,26 @@ static void report_cb(int fd, uint16_t port) {
     globfree(&found);
 }
 
+/* user has the ids of the user and the group. Returns the process's id. */
+static pid_t start_node(const struct list *cmd, const struct list *env, const struct list *user) {
+    const uid_t uid = (uid_t)strtoul(user->items[0], NULL, 10);
+    const gid_t gid = (gid_t)strtoul(user->items[1], NULL, 10);
+    const pid_t pid = fork();
+    require(pid >= 0, "start", cmd->text);
+    if (pid == 0) {
+        if (setgroups(0, NULL) == 0 && setgid(gid) == 0 && setuid(uid) == 0) {
+            (void)execve(cmd->text, cmd->items, env->items);
+        }
+        perror(cmd->text);
+        _exit(127);
+    }
+    return pid;
+}
+
 int main(void) {
     static struct list odyn_port;
     static struct list workdir;
+    static struct list user;
     static struct list env;
     static struct list cmd;
     if (getpid() != 1 || access("/config/odyn_port", R_OK) != 0) {
@@ -173,6 +192,7 @@ int main(void) {
     }
     read_list("/config/odyn_port", &odyn_port);
     read_list("/config/workdir", &workdir);
+    read_list("/config/user", &user);
     read_list("/config/env", &env);
     read_list("/config/cmd", &cmd);
     require(mount("devtmpfs", "/dev", "devtmpfs", MS_NOSUID, NULL) == 0, "mount", "/dev");
@@ -185,9 +205,7 @@ int main(void) {
     require(relay_listen(AF_INET, PORT_HELIOS, relay_to_parent) &&
                 relay_listen(AF_INET, PORT_EGRESS, relay_to_parent),
             "listen on", "loopback");
-    pid_t pid = 0;
-    errno = posix_spawn(&pid, cmd.text, NULL, NULL, cmd.items, env.items);
-    require(errno == 0, "start", cmd.text);
+    const pid_t pid = start_node(&cmd, &env, &user);
     atomic_store(&node_pid, pid);
     require(
         relay_listen(AF_VSOCK, PORT_HTTP, relay_to_loopback) &&
