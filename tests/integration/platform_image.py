@@ -12,6 +12,7 @@ from enclave_image import Boot, Entry, cpio, tree
 FILE, PROGRAM = stat.S_IFREG | 0o644, stat.S_IFREG | 0o755
 DIRECTORY, LINK = stat.S_IFDIR | 0o755, stat.S_IFLNK | 0o777
 NODE, MANIFEST = "rootfs/usr/local/bin/nova-kms", "rootfs/etc/capsule/capsule.yaml"
+RESOLV_CONF = "rootfs/etc/resolv.conf"
 COMMAND = (b"/sbin/capsule-runtime\n--config-dir\n/etc/capsule\n--work-dir\n/\n--\n"
            b"/usr/local/bin/nova-kms\n")
 PATH = b"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"
@@ -42,6 +43,7 @@ def pack(path: Path, build: Path, env: bytes, *changes: Entry, more: tuple[bytes
                ("rootfs/sbin/capsule-runtime", PROGRAM, b"\0runtime"),
                ("rootfs/etc/capsule/", DIRECTORY, b""), (MANIFEST, FILE, b"name: kms\nrpc: good\n"),
                ("rootfs/etc/mtab", LINK, b"/proc/mounts"), ("rootfs/tmp/", DIRECTORY, b""),
+               (RESOLV_CONF, LINK, b"/run/resolvconf/resolv.conf"),
                ("cmd", FILE, COMMAND), ("env", FILE, PATH + env), *changes]
     first = cpio([("dev", DIRECTORY, b""), ("init", PROGRAM, b"\0init")])
     second = cpio(entry for entry in {entry[0]: entry for entry in entries}.values() if entry[1])

@@ -18,8 +18,8 @@ from Cryptodome.Hash import keccak
 
 from harness import ROOT
 from enclave_image import Entry, cpio
-from platform_image import (COMMAND, DIRECTORY, FILE, LINK, MANIFEST, NODE, PATH, PROGRAM, acceptance,
-                            compress, pack, verify)
+from platform_image import (COMMAND, DIRECTORY, FILE, LINK, MANIFEST, NODE, PATH, PROGRAM, RESOLV_CONF,
+                            acceptance, compress, pack, verify)
 
 sys.path.append(str(ROOT / "tools/release"))
 
@@ -126,6 +126,10 @@ def test_a_difference_from_the_build_fails(custodian: Custodian, check: str, cha
     (EVIL_HASH, [("rootfs/sbin/capsule-runtime", PROGRAM, b"evil")], {}),
     ("changed: /rootfs/etc/mtab", [("rootfs/etc/mtab", 0, b"")], {}),
     ("changed: runtime command", [("cmd", FILE, COMMAND.replace(b"--\n", b"--app-user=1:1\n--\n"))], {}),
+    ("unusual file: /" + RESOLV_CONF, [(RESOLV_CONF, LINK, b"/elsewhere")], {}),
+    ("unusual file: /" + RESOLV_CONF, [(RESOLV_CONF, LINK, b"/run/resolvconf/resolv.conf/../x")], {}),
+    ("unusual file: /rootfs/etc/hosts",
+     [("rootfs/etc/hosts", LINK, b"/run/resolvconf/resolv.conf")], {}),
     ("unusual file: /TRAILER!!!", [("TRAILER!!!", LINK, b"x")], {}),
     (r"unusual file: /\x1b[2J\nVerified: ", [("\x1b[2J\nVerified: ", FILE, b"\x1b")], {})])
 def test_any_other_change_needs_a_review(custodian: Custodian, text: str, changes: list[Entry],
@@ -163,6 +167,29 @@ def test_an_overwritten_file_fails_unless_it_is_identical(custodian: Custodian) 
     report = custodian.check((NODE, PROGRAM, b"evil"), more=again, status=4)
     assert EVIL_HASH in report and "Failed: archives." in report
     custodian.check(more=again, status=0)
+
+
+@pytest.mark.parametrize("after, zero_count, cut", [
+    (b"", 0, 0), (b"x", 0, 0), (b"x\0", 0, 0), (b"xyz", 0, 0), (b"\0\0\0", 0, 0),
+    (b"", 512, 0), (b"", 0, 6)])
+def test_a_bootconfig_footer_is_refused(custodian: Custodian, after: bytes, zero_count: int,
+                                        cut: int) -> None:
+    """The footer ends the last file, and names the bytes of the manifest. `cut` moves the marker's
+    end to a section of its own."""
+    def check(marker: bytes, status: int) -> str:
+        body = bytes(-len(after) % 4 + 20 + len(after))
+        entries = entry(MANIFEST, FILE, b"name: only-on-paper\n") + entry("nsm.ko", PROGRAM, body)
+        dropped = entries[:-20 - len(after)]
+        tail = dropped + struct.pack("<II", len(dropped), sum(dropped)) + marker + after
+        sections = tail[:len(tail) - cut], tail[len(tail) - cut:] + bytes(zero_count)
+        return custodian.check((MANIFEST, 0, b""), more=tuple(filter(None, sections)), status=status)
+
+    assert "only-on-paper" in check(b"#OTHERBYTES\n", status=3)
+    assert "Linux would drop files" in check(b"#BOOTCONFIG\n", status=4)
+
+
+def test_a_file_may_contain_the_bootconfig_marker() -> None:
+    assert "/a" in initramfs.Tree(entry("a", FILE, b"#BOOTCONFIG\n") + TRAILER).files
 
 
 def test_a_trailer_separates_hard_links() -> None:

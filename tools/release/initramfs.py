@@ -21,6 +21,7 @@ LOOKUP_STEP_COUNT_MAX = 40  # A path's components and links. The kernel follows 
 CHUNK_BYTES = 16 * 1024
 HEADER = re.compile(b"070701" + b"([0-9a-fA-F]{8})" * 13)
 ZEROS = re.compile(b"\0*")
+BOOTCONFIG = b"#BOOTCONFIG\n"
 SPECIAL = stat.S_IFCHR, stat.S_IFBLK, stat.S_IFIFO, stat.S_IFSOCK
 
 
@@ -59,6 +60,12 @@ class Tree:
         self._first_names: dict[tuple[int, int, int], str] = {}  # Of hard links, by device and inode.
         self._parents = {"/"}  # The directories that cannot be removed.
         self._entry_count = self._unpacked_bytes = 0
+        # Before it unpacks, Linux cuts off as many bytes as a footer with this marker names, even
+        # without bootconfig support (get_boot_config_from_initrd in init/main.c). Up to 3 bytes of
+        # any value may follow the marker. Only some kernels test the footer's checksum, and the
+        # hypervisor's handling of padding is not public, so neither excuses a marker.
+        ensure(BOOTCONFIG not in ramdisks.rstrip(b"\0")[-len(BOOTCONFIG) - 3:],
+               "the ramdisks end with a bootconfig footer, so Linux would drop files")
         data = memoryview(ramdisks)
         at = skip_zeros(data, 0)
         while at < len(data):
