@@ -8,7 +8,6 @@ arguments are beside "method":
     Jwks (name)                 {"jwks", "kid"}; the kid is that of a signer of the newest version
 """
 import json
-import signal
 import time
 from typing import Any
 
@@ -16,6 +15,7 @@ from google.protobuf.json_format import ParseDict
 
 import harness
 from harness import FAILED_PRECONDITION, NOT_FOUND, Node, eventually
+from pause import paused
 from sdk_drivers import Driver
 
 TTL_MS = 3_600_000
@@ -51,14 +51,10 @@ def a_loss_is_reported_while_a_renewal_hangs(sdk: Driver, node: Node, kms: harne
     only costs another attempt."""
     def is_reported_in_time() -> bool:
         await_renewals(sdk, kms, key, 1)
-        assert node.process
-        node.process.send_signal(signal.SIGSTOP)
-        try:
-            stopped_at = time.monotonic()
+        stopped_at = time.monotonic()
+        with paused(node.process):
             assert sdk.hear()["remainingMs"] == 0
             elapsed_ms = 1000 * (time.monotonic() - stopped_at)
-        finally:
-            node.process.send_signal(signal.SIGCONT)
         assert sdk.call("Release")["lockLost"]
         return elapsed_ms < CALL_MS_MAX - LEASE_MS
 

@@ -3,13 +3,13 @@
 import re
 import resource
 import select
-import signal
 import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import harness
 from agent_process import Agent
+from pause import paused
 from sdk_drivers import DRIVERS, PYTHON, Driver, running
 
 MIB = 1 << 20
@@ -46,11 +46,8 @@ def run_row(driver: Driver, row: Row) -> Any:
     while not select.select([driver.process.stdout], [], [], 0.05)[0]:
         assert time.monotonic() < deadline, f"{row} hangs"
         if row.is_slow:
-            driver.process.send_signal(signal.SIGSTOP)
-            try:
+            with paused(driver.process):
                 time.sleep(0.05)
-            finally:
-                driver.process.send_signal(signal.SIGCONT)
     return driver.hear()
 
 

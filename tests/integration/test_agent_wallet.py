@@ -2,8 +2,6 @@
 """The agent's /v1/app-wallet/ routes: responses, stored records and concurrent creation."""
 import contextlib
 import json
-import os
-import signal
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,6 +11,7 @@ import harness
 from agent_process import Agent, fails, platform, platform_request
 from harness import Node
 from nova_runtime import WALLET
+from pause import paused
 from wallets import Key
 
 KEY, ADDRESS = (WALLET + "private_key").encode(), (WALLET + "address").encode()
@@ -57,19 +56,14 @@ def test_the_first_request_creates_the_runtimes_records(agent: Agent, node: Node
 
 def test_concurrent_requests_create_one_wallet(agent: Agent, node: Node) -> None:
     """The node is stopped until every request has reached an agent, so all of them find no wallet."""
-    assert node.process
     with contextlib.ExitStack() as stack:
         other = stack.enter_context(Agent("--dev-dir", node.dir, "--platform-port", 0))
         other.logged("agent.ready")
         conns = [stack.enter_context(platform(one)) for one in [agent, other] * 4]
-        node.process.send_signal(signal.SIGSTOP)
-        try:
-            os.waitpid(node.process.pid, os.WUNTRACED)
+        with paused(node.process):
             for conn in conns:
                 conn.request("POST", "/v1/app-wallet/sign", '{"message": "m"}')
             assert [ask(one, "sign", {})[0] for one in (agent, other)] == [400, 400]
-        finally:
-            node.process.send_signal(signal.SIGCONT)
         responses = [conn.getresponse() for conn in conns]
         assert {response.status for response in responses} == {200}
         addresses = {json.load(response)["address"] for response in responses}

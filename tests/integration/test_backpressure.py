@@ -2,7 +2,6 @@
 """Clients that write faster than they read: every call completes, on each port."""
 import contextlib
 import os
-import signal
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,6 +12,7 @@ import h2_client as h2
 import harness
 from agent_process import Agent, FrameConn
 from harness import DEADLINE_S, Node
+from pause import paused
 
 VALUE = os.urandom(1 << 20)
 GET = h2.string(1, b"large")
@@ -35,18 +35,6 @@ def connect(agent: Agent, node: Node, port: str) -> "contextlib.closing[h2.Clien
         return contextlib.closing(h2.Client(agent.connect()))
     address = "127.0.0.1", int(agent.logged(r" grpc=127.0.0.1:(\d+)"))
     return contextlib.closing(h2.Client(socket.create_connection(address, DEADLINE_S)))
-
-
-@contextlib.contextmanager
-def paused(node: Node) -> Iterator[None]:
-    assert node.process
-    node.process.send_signal(signal.SIGSTOP)
-    # The signal is asynchronous: until the stop is reported, a worker can still respond.
-    os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-    try:
-        yield
-    finally:
-        node.process.send_signal(signal.SIGCONT)
 
 
 def send_gets(client: h2.Client, count: int) -> None:
@@ -99,7 +87,7 @@ def test_large_requests_wait_for_a_slow_node(agent: Agent, node: Node) -> None:
             conn.call("Put", timeout_ms=300000, key=b"large", value=VALUE)
 
     with ThreadPoolExecutor(24) as pool:
-        with paused(node):
+        with paused(node.process):
             calls = [agent.begin("Put", key=b"large", value=VALUE) for _ in range(24)]
             calls += [pool.submit(put) for _ in range(24)]
             assert all(agent.is_serving() for _ in range(20))
@@ -137,7 +125,7 @@ def test_paused_grpc_senders_block_nobody(agent: Agent, node: Node) -> None:
         for client in clients:
             client.send(client.head(h2.KMS + "Get", {"grpc-timeout": "5M"}) + first)
             client.until(lambda: client.answers[1].window)
-        with paused(node):
+        with paused(node.process):
             for client in clients[:0:-1]:
                 client.send(b"".join(rest))
             clients[0].tls.settimeout(0.3)
@@ -152,7 +140,7 @@ def test_paused_grpc_senders_block_nobody(agent: Agent, node: Node) -> None:
 
 def test_postponed_reads_block_no_request(agent: Agent, node: Node) -> None:
     with FrameConn(agent) as conn:
-        with paused(node):
+        with paused(node.process):
             calls = [conn.begin("KmsService/Get", get, 300000) for get in [GET] * 7 + [PADDED_GET] * 4]
         agent.call("Put", key=b"other", value=VALUE[:50000])
         assert all(VALUE in conn.payload_of(call_id) for call_id in calls)

@@ -20,6 +20,7 @@ import h2_client as h2
 import harness
 from h2_client import HEALTH, KMS, REFLECTION, STATUS, Client, frame, message, string
 from harness import INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, UNIMPLEMENTED, Node, Wallet
+from pause import paused
 from sdk_drivers import blocks, shell
 
 Connect = Callable[..., Client]
@@ -369,14 +370,9 @@ def test_calls_overtake_a_registered_flood(node: Node, connect: Connect, app: Wa
     flooder.settle()
     flood = h2.flood(flooder, "resets", 400) if kind == "frames" else b"".join(
         flooder.request(REFLECTION, message(string(4, b"novakms.v1.KmsService")) * 5) for _ in range(40))
-    assert node.process is not None
-    node.process.send_signal(signal.SIGSTOP)
-    try:
-        os.waitpid(node.process.pid, os.WUNTRACED)
+    with paused(node.process):
         flooder.send(flood + flooder.request(KMS + "Put", body("Put", key=b"last", value=b"flooder")))
         caller.send(caller.request(KMS + "Put", body("Put", key=b"last", value=b"caller")))
-    finally:
-        node.process.send_signal(signal.SIGCONT)
     assert flooder.finish(flooder.last).status == caller.finish(caller.last).status == (0, "")
     assert b"flooder" in caller.call(KMS + "Get", body("Get", key=b"last")).body
 

@@ -34,6 +34,7 @@ import sdk_services
 import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
+from pause import paused
 from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, running, shell
 
 SDKS = ["python", "asyncio", "typescript", "go"]
@@ -279,11 +280,9 @@ def test_calls_end_when_cancelled_and_at_their_deadline(sdk: Driver, scripted: D
     scripted.say(response={})
     assert "response" in sdk.hear()
     # A stopped agent leaves the deadline to the SDK. Under load it may pass before the write left.
-    scripted.process.send_signal(signal.SIGSTOP)
-    try:
+    with paused(scripted.process):
         eventually("a write that was sent",
                    lambda: verdict(sdk.call("Put", seconds=0.1)) == (DEADLINE_EXCEEDED, "maybeExecuted"))
-    finally:
         scripted.process.kill()
 
 

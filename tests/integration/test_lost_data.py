@@ -4,7 +4,6 @@ import contextlib
 import json
 import pathlib
 import re
-import signal
 import subprocess
 import time
 import uuid
@@ -16,6 +15,7 @@ import harness
 from chain import Chain, Cluster, Gate, LiveNode, Odyn, WallClock, calldata
 from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, CallError, Conn,
                      fails, program)
+from pause import paused
 from test_recovery import Custodian
 
 QUORUM = 2
@@ -294,9 +294,7 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
         for custodian in custodians:
             custodian.confirm(old)
 
-        assert old.process is not None
-        old.process.send_signal(signal.SIGSTOP)
-        try:
+        with paused(old.process):
             new = add_node(cluster, RECOVERY_CUSTODIANS=str(listed))
             new.await_reason("waiting for 2 of 2 custodians")
             for custodian in custodians:
@@ -307,8 +305,6 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
                 (b"same", b"changed", b"deleted", b"deleted_today"), b"backup"))
             with new.connect_known(cluster.caller) as kms:
                 kms.call("Put", key=b"after", value=b"the restore", durability=QUORUM)
-        finally:
-            old.process.send_signal(signal.SIGCONT)
 
         expected = {b"same": b"backup", b"changed": b"later", b"added": b"later",
                     b"after": b"the restore"}

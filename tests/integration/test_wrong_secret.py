@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import re
-import signal
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -18,6 +17,7 @@ from cryptography.hazmat.primitives.serialization import load_der_public_key
 import chain as chains
 from chain import KMS_APP, Chain, Cluster, Host
 from harness import (DEADLINE_EXCEEDED, FAILED_PRECONDITION, Wallet, fails, keccak256, kms_pb)
+from pause import paused
 from test_hostile_member import envelope_key
 
 peer_pb = importlib.import_module("novakms.v1.peer_pb2")
@@ -114,27 +114,14 @@ def test_no_data_flows_and_each_says_why(both, good, wrong):
         assert metric(node, "replication_forged_records_total") == 0
 
 
-@contextlib.contextmanager
-def hung(*nodes):
-    """They do nothing within the block: its first line runs when all their threads have stopped."""
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-    for node in nodes:
-        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
-
-
 def test_the_wrong_node_acknowledges_nothing(both, good, wrong):
     """Of four members three count. Nor is it one of those that a node which starts must hear."""
     first, other, starter = good.nodes
     with first.connect_known(good.caller) as kms, wrong.connect_known(both[1].caller) as theirs:
-        with hung(other, starter), fails(DEADLINE_EXCEEDED, "stored here and on 0 peers"):
+        with paused(other.process, starter.process), \
+                fails(DEADLINE_EXCEEDED, "stored here and on 0 peers"):
             kms.call("Put", 3000, key=b"one of four", value=b"1", **QUORUM)
-        with hung(both[1].nodes[1]), fails(DEADLINE_EXCEEDED, "stored here and on 0 peers"):
+        with paused(both[1].nodes[1].process), fails(DEADLINE_EXCEEDED, "stored here and on 0 peers"):
             theirs.call("Put", 3000, key=b"one of five", value=b"1", **QUORUM)
         starter.kill()
         kms.call("Put", key=b"two of four", value=b"1", **QUORUM)
