@@ -6,7 +6,9 @@
 #include <gmp.h>
 
 #include "accel/accel.h"
-#include "accel/curves.h"
+#include "crypto/curves.h"
+#include "crypto/mbed.h"
+#include "ecdsa_der.h"
 #include "fault.h"
 #include "test.h"
 
@@ -35,7 +37,7 @@ static void *allocate_cb(size_t bytes) {
     return malloc(bytes);
 }
 
-/* Runs before the constructor of accel/scratch.c, which then takes allocate_cb for GMP's own. */
+/* Runs before the constructor of crypto/scratch.c, which then takes allocate_cb for GMP's own. */
 __attribute__((constructor(101))) static void count_gmp_heap(void) {
     mp_set_memory_functions(allocate_cb, NULL, NULL);
 }
@@ -48,29 +50,25 @@ static int draw(void *ctx, unsigned char *out, size_t len) {
 
 static int sign(struct world *w) {
     w->der_len = 0;
-    return mbedtls_ecdsa_write_signature(&w->pair, MBEDTLS_MD_SHA256, hash, sizeof(hash), w->der,
-#if MBEDTLS_VERSION_MAJOR >= 3
-                                         sizeof(w->der),
-#endif
-                                         &w->der_len, draw, NULL);
+    return ecdsa_der_sign(&w->pair, (struct span){ hash, sizeof(hash) }, w->der, &w->der_len, draw);
 }
 
 static void check_signature(struct world *w) {
-    assert_in_range(w->der_len, 1, ACCEL_P256_SIGNATURE_BYTES_MAX);
+    assert_in_range(w->der_len, 1, CURVES_P256_SIGNATURE_BYTES_MAX);
     assert_false(stock_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len));
 }
 
 static int verify(struct world *w) {
-    return mbedtls_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len);
+    return ecdsa_der_verify(&w->pair, hash, sizeof(hash), w->der, w->der_len);
 }
 
 static int verify_other_hash(struct world *w) {
     static const uint8_t other[32] = { 4 };
-    return mbedtls_ecdsa_read_signature(&w->pair, other, sizeof(other), w->der, w->der_len);
+    return ecdsa_der_verify(&w->pair, other, sizeof(other), w->der, w->der_len);
 }
 
 static int verify_truncated(struct world *w) {
-    return mbedtls_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len - 1);
+    return ecdsa_der_verify(&w->pair, hash, sizeof(hash), w->der, w->der_len - 1);
 }
 
 static int multiply_base(struct world *w) {
@@ -130,8 +128,7 @@ static void world_close(struct world *w) {
 }
 
 static bool is_out_of_memory(int code) {
-    return code == MBEDTLS_ERR_ECP_ALLOC_FAILED || code == MBEDTLS_ERR_MPI_ALLOC_FAILED ||
-           code == MBEDTLS_ERR_CIPHER_ALLOC_FAILED;
+    return mbed_is_out_of_memory(code) || code == MBEDTLS_ERR_CIPHER_ALLOC_FAILED;
 }
 
 static void test_each_allocation(void **state) {
@@ -156,7 +153,9 @@ static void test_each_allocation(void **state) {
             row->check(&w);
         }
     }
-    assert_int_equal(failure_count > 0, row->run != sign); /* Signing allocates nothing. */
+    /* One operation allocates nothing. mbedTLS 4 passes signatures as numbers on the heap. */
+    assert_int_equal(failure_count > 0,
+                     row->run != (MBEDTLS_VERSION_MAJOR >= 4 ? verify_truncated : sign));
     assert_int_equal(gmp_heap_count, 0);
     world_close(&w);
 }

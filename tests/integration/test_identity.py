@@ -249,13 +249,13 @@ def test_versions(node):
 
 
 def test_the_newest_version_of_the_library(node):
-    """mbedTLS 3.6 has TLS 1.3; the floor stays open to those who have only 1.2."""
+    """mbedTLS 3.6 and later have TLS 1.3; the floor stays open to those who have only 1.2."""
     with Conn(node.rpc, context=harness.tls_context(version=ssl.TLSVersion.TLSv1_2)) as conn:
         conn.call("NodeService/GetStatus")
     with node.connect() as conn:
         newest = conn.tls.version()
-    is_version_3 = b"\nmbedtls 3." in subprocess.check_output([harness.program("nova-kms"), "--version"])
-    assert newest == ("TLSv1.3" if is_version_3 else "TLSv1.2")
+    has_tls13 = b"\nmbedtls 2." not in subprocess.check_output([harness.program("nova-kms"), "--version"])
+    assert newest == ("TLSv1.3" if has_tls13 else "TLSv1.2")
 
 
 @pytest.mark.parametrize("ciphers", ["AES128-SHA", "AES256-GCM-SHA384", "ECDHE-ECDSA-AES128-GCM-SHA256",

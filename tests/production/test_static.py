@@ -116,7 +116,7 @@ def test_version_and_sbom_agree(name: str, unpacked: pathlib.Path) -> None:
     assert set(packages) - set(versions) - {"ca-certificates"} == {"gcc-14", "uthash"}
     # The linker takes nothing from some libraries that the clients are built with.
     assert set(versions) - set(packages) <= (set() if name == "nova-kms" else
-                                             {"libsodium", "nettle", "nghttp2"})
+                                             {"gmp", "libsodium", "nettle", "nghttp2"})
     for package in set(versions) & set(packages) - {"node-undici"}:  # Which contains llhttp.
         assert packages[package].split(":")[-1].startswith(versions[package]), package
     notice = (documents / "NOTICE").read_text()

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "crypto/mbed.h"
 #include "crypto/named_key.h"
-#include "crypto/random.h"
 #include "sections.h"
 
 #define KEY_COUNT 1000
@@ -103,7 +103,7 @@ static RC run_named(struct bench *bench, const struct bench_node *node, json_t *
     static const enum named_key_type types[] = { NAMED_KEY_XAES_256_GCM, NAMED_KEY_SECP256K1,
                                                  NAMED_KEY_ED25519, NAMED_KEY_P256 };
     const struct load_cfg load = bench_load(bench, node);
-    TRY(random_mbedtls_init());
+    TRY(mbed_init());
     TRY(bench_fill(load, WORKLOAD_FRAMES, 0, KEY_COUNT));
     (void)printf("CPU in us at 50x1. The base is Get for Encrypt, and Derive plus bare for Sign.\n"
                  "%25s %8s %8s   call to base: median (rounds)\n",

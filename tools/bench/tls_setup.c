@@ -7,6 +7,7 @@
 #include <mbedtls/version.h>
 
 #include "base/clock.h"
+#include "crypto/mbed.h"
 #include "crypto/random.h"
 
 #define CHAIN_ID 84532
@@ -53,12 +54,12 @@ RC tls_setup_init(struct tls_setup *t, int endpoint, const struct identity_signe
                   const char **alpn) {
     *t = (struct tls_setup){ 0 };
     mbedtls_ssl_config_init(&t->conf);
-    TRY(random_mbedtls_init());
+    TRY(mbed_init());
     TRY(make_credential(&t->credential, signer));
     ENSURE(mbedtls_ssl_config_defaults(&t->conf, endpoint, MBEDTLS_SSL_TRANSPORT_STREAM,
                                        MBEDTLS_SSL_PRESET_DEFAULT) == 0,
            NOMEM);
-    mbedtls_ssl_conf_rng(&t->conf, random_mbedtls, NULL);
+    MBED_CONF_RANDOM(&t->conf);
     mbedtls_ssl_conf_authmode(&t->conf, MBEDTLS_SSL_VERIFY_NONE);
     mbedtls_ssl_conf_ciphersuites(&t->conf, suites);
     set_curves(&t->conf);

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/text.h"
-#include "crypto/random.h"
+#include "crypto/mbed.h"
 #include "libnovakms/raw.h"
 
 #ifndef NOVA_KMS_VERSION
@@ -187,7 +187,7 @@ static RC fill(struct novakms *client, const struct novakms_cfg *cfg, const char
     TRY(client_members_init(&client->members, cfg, why));
     TRY(client_trust_init(&client->trust, cfg, &client->members, why));
     TRY(client_identity_init(&client->identity, cfg, odyn_url, why));
-    TRY(random_mbedtls_init());
+    TRY(mbed_init());
     TRY(client_refresh(client, why));
     return set_servers(client, cfg, why);
 }

@@ -1,5 +1,5 @@
 # nova_accelerate(<program>...): links the programs with a static mbedTLS whose slowest primitives
-# this module replaces (accel.h). Everything else, including libnovakms, uses mbedTLS alone.
+# this module replaces (accel.h). In everything else, including libnovakms, mbedTLS keeps its own.
 function(nova_accelerate)
   if(NOT NOVA_ACCELERATE)
     return()
@@ -13,14 +13,18 @@ function(nova_accelerate)
 endfunction()
 
 if(NOVA_ACCELERATE)
-  nova_pkg(Nettle::Hogweed hogweed)
-  nova_pkg(Gmp::Gmp gmp)
   nova_module(accel
-    SOURCES curves.c ecp.c gcm.c scratch.c
+    SOURCES ecp.c gcm.c
     MODULES base crypto
-    LIBRARIES MbedTLS::mbedcrypto Nettle::Hogweed Nettle::Nettle Gmp::Gmp Sodium::Sodium)
+    LIBRARIES MbedTLS::mbedcrypto)
   file(STRINGS accel.h lines REGEX "^ACCEL_WRAP")
   string(REGEX MATCHALL "[a-z][a-z0-9_]+" names "${lines}")
+  get_property(version GLOBAL PROPERTY NOVA_LIBRARY_MbedTLS::mbedcrypto)
+  if(version MATCHES "^mbedtls [23]\\.") # As the last #if in accel.h.
+    list(REMOVE_ITEM names ecdsa_sign_det_ext ecdsa_verify)
+  else()
+    list(REMOVE_ITEM names ecdsa_write_signature ecdsa_read_signature)
+  endif()
   list(TRANSFORM names PREPEND LINKER:--wrap=mbedtls_)
   target_link_options(accel INTERFACE ${names})
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS accel.h)

@@ -8,28 +8,15 @@
 
 #include <mbedtls/md.h>
 #include <mbedtls/oid.h>
-#include <mbedtls/version.h>
 
-/* mbedTLS 3 has no accessors for most of these fields. */
-#if MBEDTLS_VERSION_MAJOR >= 3
-#define PART(object, name) ((object)->MBEDTLS_PRIVATE(name))
-#else
-#define PART(object, name) ((object)->name)
-#endif
+#include "crypto/envelope.h"
+#include "crypto/mbed.h"
 
+#define ECDSA_WITH_SHA384_OID SPAN_LIT("\x2a\x86\x48\xce\x3d\x04\x03\x03")
 #define SHA384_BYTES 48
 #define NUMBER_BYTES (CERTIFICATES_SIGNATURE_BYTES / 2)
 
 /* ---- Signatures ---- */
-
-/* An mbedTLS error is the sum of a high-level and a low-level code. */
-static bool is_out_of_memory(int ret) {
-    const int high = -(-ret & 0xff80);
-    const int low = -(-ret & 0x7f);
-    return high == MBEDTLS_ERR_X509_ALLOC_FAILED || high == MBEDTLS_ERR_PK_ALLOC_FAILED ||
-           high == MBEDTLS_ERR_ECP_ALLOC_FAILED || low == MBEDTLS_ERR_MPI_ALLOC_FAILED ||
-           low == MBEDTLS_ERR_ASN1_ALLOC_FAILED;
-}
 
 /* Verifies a signature in DER over the concatenation of the parts. BAD_AUTH, NOMEM. */
 static RC verify(mbedtls_pk_context *key, const struct span *parts, size_t part_count,
@@ -45,7 +32,7 @@ static RC verify(mbedtls_pk_context *key, const struct span *parts, size_t part_
     ENSURE(mbedtls_md_finish(&md, hash) == 0, NOMEM);
     const int ret =
         mbedtls_pk_verify(key, MBEDTLS_MD_SHA384, hash, sizeof(hash), signature.ptr, signature.len);
-    ENSURE(!is_out_of_memory(ret), NOMEM);
+    ENSURE(!mbed_is_out_of_memory(ret), NOMEM);
     ENSURE(ret == 0, BAD_AUTH);
     return OK;
 }
@@ -112,27 +99,26 @@ static struct span span_of(const mbedtls_x509_buf *buffer) {
 }
 
 static bool has_usage(const mbedtls_x509_crt *crt, unsigned usage) {
-    return (PART(crt, ext_types) & MBEDTLS_X509_EXT_KEY_USAGE) != 0 &&
+    return (MBED_FIELD(crt, ext_types) & MBEDTLS_X509_EXT_KEY_USAGE) != 0 &&
            mbedtls_x509_crt_check_key_usage(crt, usage) == 0;
 }
 
 /* Returns what is wrong with a certificate that below_count others follow, or NULL. */
 static const char *role_error(const mbedtls_x509_crt *crt, size_t below_count) {
-    if (mbedtls_pk_get_type(&crt->pk) != MBEDTLS_PK_ECKEY ||
-        PART(mbedtls_pk_ec(crt->pk), grp).id != MBEDTLS_ECP_DP_SECP384R1) {
+    if (!envelope_public_has_form(span_of(&crt->pk_raw))) {
         return "has a key that is not P-384";
     }
     if (below_count == 0) {
-        if (PART(crt, ca_istrue) != 0) {
+        if (MBED_FIELD(crt, ca_istrue) != 0) {
             return "signs the document but is a CA";
         }
         return has_usage(crt, MBEDTLS_X509_KU_DIGITAL_SIGNATURE) ? NULL : "may not sign documents";
     }
-    if (PART(crt, ca_istrue) == 0) {
+    if (MBED_FIELD(crt, ca_istrue) == 0) {
         return "is not a CA";
     }
     /* max_pathlen is pathLenConstraint plus 1, or 0 for no limit. The constraint excludes the leaf. */
-    if (PART(crt, max_pathlen) > 0 && below_count > (size_t)PART(crt, max_pathlen)) {
+    if (MBED_FIELD(crt, max_pathlen) > 0 && below_count > (size_t)MBED_FIELD(crt, max_pathlen)) {
         return "allows fewer CAs below it";
     }
     return has_usage(crt, MBEDTLS_X509_KU_KEY_CERT_SIGN) ? NULL : "may not sign certificates";
@@ -142,11 +128,11 @@ static RC check_link(mbedtls_x509_crt *issuer, const mbedtls_x509_crt *crt, stru
     if (!span_equal(span_of(&crt->issuer_raw), span_of(&issuer->subject_raw))) {
         return FAIL(why, BAD_AUTH, "names another issuer than the certificate before it");
     }
-    if (PART(crt, sig_pk) != MBEDTLS_PK_ECDSA || PART(crt, sig_md) != MBEDTLS_MD_SHA384) {
+    if (!span_equal(span_of(&crt->sig_oid), ECDSA_WITH_SHA384_OID)) {
         return FAIL(why, BAD_AUTH, "is not signed with ECDSA and SHA-384");
     }
     const struct span signed_part = span_of(&crt->tbs);
-    const struct rc rc = verify(&issuer->pk, &signed_part, 1, span_of(&PART(crt, sig)));
+    const struct rc rc = verify(&issuer->pk, &signed_part, 1, span_of(&MBED_FIELD(crt, sig)));
     if (rc.err == E_BAD_AUTH) {
         return FAIL(why, BAD_AUTH, "is not signed by the certificate before it");
     }
@@ -158,7 +144,7 @@ static RC append(mbedtls_x509_crt *chain, mbedtls_x509_crt **last, struct span d
                  size_t below_count, struct status *why) {
     mbedtls_x509_crt *issuer = *last;
     const int ret = mbedtls_x509_crt_parse_der_nocopy(chain, der.ptr, der.len);
-    ENSURE(!is_out_of_memory(ret), NOMEM);
+    ENSURE(!mbed_is_out_of_memory(ret), NOMEM);
     mbedtls_x509_crt *crt = issuer == NULL ? chain : issuer->next;
     if (ret != 0 || crt == NULL || crt->raw.len != der.len) {
         return FAIL(why, BAD_AUTH, "is not valid X.509, or has an unknown critical extension");
@@ -187,6 +173,7 @@ RC certificates_check(mbedtls_x509_crt *chain, struct attestation_report *report
     const struct attestation_document *document = &report->document;
     const size_t count = document->bundle_count + 1;
     mbedtls_x509_crt *last = NULL;
+    TRY(mbed_init());
     for (size_t i = 0; i < count; i++) {
         const struct span der = i + 1 < count ? document->bundle[i] : document->certificate;
         const struct rc rc = append(chain, &last, der, count - 1 - i, why);

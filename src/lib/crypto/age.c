@@ -2,7 +2,6 @@
 /* The age file format. See age.h. */
 #include "crypto/age.h"
 
-#include <mbedtls/md.h>
 #include <nettle/chacha-poly1305.h>
 
 #include "base/hex.h"
@@ -135,9 +134,7 @@ static RC derive_payload(struct keys *keys, const uint8_t *nonce) {
 static RC make_mac(struct keys *keys, struct span header, uint8_t mac[static SHA256_BYTES]) {
     const struct hkdf in = { SPAN_EMPTY, { keys->file, sizeof(keys->file) }, SPAN_LIT("header") };
     TRY(hkdf(&in, keys->derived, sizeof(keys->derived)));
-    ENSURE(mbedtls_md_hmac(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), keys->derived,
-                           sizeof(keys->derived), header.ptr, header.len, mac) == 0,
-           CRYPTO);
+    hmac_once((struct span){ keys->derived, sizeof(keys->derived) }, header, mac);
     return OK;
 }
 

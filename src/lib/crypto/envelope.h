@@ -40,6 +40,8 @@ bool envelope_public_equal(const struct envelope_public *a, const struct envelop
  * uncompressed P-384 point has exactly one such encoding, and no other is accepted. MALFORMED for
  * another length, algorithm, curve or form, or a point off the curve; CRYPTO, NOMEM. */
 RC envelope_public_parse(struct span der, struct envelope_public *out);
+/* Returns true if der has that encoding. Does not check that the point is on the curve. */
+bool envelope_public_has_form(struct span der);
 /* Like envelope_public_parse, for a bare SEC 1 point. */
 RC envelope_public_from_point(struct span sec1, struct envelope_public *out);
 /* Writes the DER that envelope_public_parse reads. */
@@ -63,7 +65,7 @@ RC envelope_key_from_scalar(struct envelope_key *key,
 void envelope_key_close(struct envelope_key *key);
 
 /* Writes the x coordinate of the ECDH shared point, for callers with their own key derivation. The
- * caller wipes it. INVALID, MALFORMED, CRYPTO, NOMEM. */
+ * caller wipes it. MALFORMED if peer is not on the curve. */
 RC envelope_agree(const struct envelope_key *own, const struct envelope_public *peer,
                   uint8_t shared[static ENVELOPE_SCALAR_BYTES]);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypts and decrypts envelopes. It is separate from the keys in envelope.c, so that libnovakms can use
- * those without linking the AES-GCM libraries. */
+ * those without linking nettle and libsodium. */
 #include "crypto/aes_gcm.h"
+#include "crypto/curves.h"
 #include "crypto/envelope_label.h"
 #include "crypto/hkdf.h"
 
@@ -9,6 +10,17 @@
 
 _Static_assert(ENVELOPE_NONCE_BYTES == AES_GCM_NONCE_BYTES, "GCM's own nonce");
 _Static_assert(ENVELOPE_TAG_BYTES == AES_GCM_TAG_BYTES, "one tag length");
+
+/* The x coordinate keeps its leading zeros. */
+RC envelope_agree(const struct envelope_key *own, const struct envelope_public *peer,
+                  uint8_t shared[static ENVELOPE_SCALAR_BYTES]) {
+    ASSERT(own->scalar.len == ENVELOPE_SCALAR_BYTES);
+    uint8_t product[CURVES_P384_POINT_BYTES];
+    ENSURE(curves_p384_multiply(own->scalar.ptr, peer->sec1, product).err == E_OK, MALFORMED);
+    memcpy(shared, product + 1, ENVELOPE_SCALAR_BYTES);
+    secret_wipe(product, sizeof(product));
+    return OK;
+}
 
 static RC make_salt(const struct envelope *e, uint8_t salt[static SALT_BYTES]) {
     struct span low = envelope_public_span(&e->own->public_key);

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One-shot HKDF-SHA256 (RFC 5869). Application keys use kdf.h instead, which caches the Extract
- * step for each app. */
+/* HKDF-SHA256 (RFC 5869) and HMAC-SHA256 (RFC 2104), implemented in kdf.c. Application keys use kdf.h
+ * instead, which caches the Extract step for each app. Any thread. */
 #pragma once
 
-#include <mbedtls/hkdf.h>
-#include <mbedtls/md.h>
-
 #include "base/bytes.h"
+#include "crypto/kdf.h"
+#include "crypto/sha256.h"
 
 struct hkdf {
     struct span salt; /* May be empty. */
@@ -14,11 +13,20 @@ struct hkdf {
     struct span info;
 };
 
-/* Derives out_len bytes, at most 255 * 32. CRYPTO. Any thread. */
-static inline RC hkdf(const struct hkdf *in, uint8_t *out, size_t out_len) {
-    const mbedtls_md_info_t *md = mbedtls_md_info_from_type(MBEDTLS_MD_SHA256);
-    ENSURE(mbedtls_hkdf(md, in->salt.ptr, in->salt.len, in->secret.ptr, in->secret.len,
-                        in->info.ptr, in->info.len, out, out_len) == 0,
-           CRYPTO);
-    return OK;
-}
+/* Derives out_len bytes. CRYPTO for more than 255 * 32. */
+RC hkdf(const struct hkdf *in, uint8_t *out, size_t out_len);
+
+/* Computes the HMAC of message. key may have any length. */
+void hmac_once(struct span key, struct span message, uint8_t out[static SHA256_BYTES]);
+
+/* The HMAC of a message in several parts. This is key material until hmac_finish. */
+struct hmac {
+    struct kdf_expander state;
+};
+
+/* Starts an empty message. Borrows key for the call. */
+void hmac_start(struct hmac *mac, struct span key);
+/* Appends part to the message. */
+void hmac_add(struct hmac *mac, struct span part);
+/* Writes the HMAC, and wipes mac. */
+void hmac_finish(struct hmac *mac, uint8_t out[static SHA256_BYTES]);

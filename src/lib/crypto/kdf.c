@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* HKDF-SHA256 with cached HMAC states, on top of nettle's SHA-256. See kdf.h. */
+/* HKDF-SHA256 with cached HMAC states, on top of nettle's SHA-256. See kdf.h and hkdf.h. */
 #include "crypto/kdf.h"
 
 #include <stdio.h>
 
+#include "crypto/hkdf.h"
 #include "crypto/sha256.h"
 
 /* "nova-kms:keys:app:", 20 digits, NUL. */
@@ -162,4 +163,54 @@ RC kdf_derive_named(const struct kdf_app *app, const struct kdf_input *input,
 RC kdf_data_key(const struct kdf_app *app, uint8_t key[static KDF_DATA_KEY_BYTES]) {
     const struct kdf_input input = { SPAN_LIT("data_key"), SPAN_EMPTY };
     return kdf_derive(app, KDF_NOVA_V1, &input, key, KDF_DATA_KEY_BYTES);
+}
+
+/* ---- Any key, without a cache (hkdf.h) ---- */
+
+void hmac_start(struct hmac *mac, struct span key) {
+    uint8_t hashed[SHA256_BYTES];
+    if (key.len > SHA256_BLOCK_BYTES) {
+        sha256_init(&mac->state.inner);
+        hmac_add(mac, key);
+        sha256_digest(&mac->state.inner, sizeof(hashed), hashed);
+        key = (struct span){ hashed, sizeof(hashed) };
+    }
+    expander_start(&mac->state, key);
+    secret_wipe(hashed, sizeof(hashed));
+}
+
+void hmac_add(struct hmac *mac, struct span part) {
+    if (part.len > 0) {
+        sha256_update(&mac->state.inner, part.len, part.ptr);
+    }
+}
+
+void hmac_finish(struct hmac *mac, uint8_t out[static SHA256_BYTES]) {
+    hmac(&mac->state, NULL, 0, out);
+    secret_wipe(mac, sizeof(*mac));
+    wipe_stack();
+}
+
+void hmac_once(struct span key, struct span message, uint8_t out[static SHA256_BYTES]) {
+    struct hmac mac;
+    hmac_start(&mac, key);
+    hmac_add(&mac, message);
+    hmac_finish(&mac, out);
+}
+
+RC hkdf(const struct hkdf *in, uint8_t *out, size_t out_len) {
+    ENSURE(out_len <= (size_t)UINT8_MAX * SHA256_BYTES, CRYPTO);
+    uint8_t prk[SHA256_BYTES];
+    struct kdf_expander e;
+    struct expansion x = { 0 };
+    hmac_once(in->salt, in->secret, prk);
+    expander_start(&e, (struct span){ prk, sizeof(prk) });
+    /* Without a context, V1's info is the path alone. */
+    expansion_start(&x, KDF_NOVA_V1, &(struct kdf_input){ .path = in->info });
+    expand(&e, &x, out, out_len);
+    secret_wipe(prk, sizeof(prk));
+    secret_wipe(&e, sizeof(e));
+    secret_wipe(x.block, sizeof(x.block));
+    wipe_stack();
+    return OK;
 }

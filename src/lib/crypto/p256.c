@@ -1,52 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 on top of those functions of mbedTLS that lib/accel speeds up. See p256.h. */
+/* P-256 on top of curves.h. See p256.h. */
 #include "crypto/p256.h"
 
-#include <mbedtls/asn1.h>
-#include <mbedtls/ecdsa.h>
-#include <mbedtls/version.h>
+#include <sodium.h>
 
-#include "crypto/random.h"
+#include "base/secret.h"
+#include "crypto/curves.h"
 
 #define SCALAR_BYTES (P256_SIGNATURE_BYTES / 2)
 
-RC p256_public(const uint8_t key[static P256_KEY_BYTES], uint8_t out[static P256_POINT_BYTES]) {
-    AUTO(mbedtls_ecp_group_free) mbedtls_ecp_group group;
-    AUTO(mbedtls_ecp_point_free) mbedtls_ecp_point point;
-    AUTO(mbedtls_mpi_free) mbedtls_mpi scalar; /* mbedtls_mpi_free wipes. */
-    mbedtls_ecp_group_init(&group);
-    mbedtls_ecp_point_init(&point);
-    mbedtls_mpi_init(&scalar);
-    ENSURE(mbedtls_ecp_group_load(&group, MBEDTLS_ECP_DP_SECP256R1) == 0, CRYPTO);
-    ENSURE(mbedtls_mpi_read_binary(&scalar, key, P256_KEY_BYTES) == 0, CRYPTO);
-    /* This check only compares, so a lack of memory cannot make a valid key look invalid. */
-    ENSURE(mbedtls_ecp_check_privkey(&group, &scalar) == 0, INVALID);
-    ENSURE(mbedtls_ecp_mul(&group, &point, &scalar, &group.G, random_mbedtls, NULL) == 0, CRYPTO);
-    size_t len = 0;
-    ENSURE(mbedtls_ecp_point_write_binary(&group, &point, MBEDTLS_ECP_PF_UNCOMPRESSED, &len, out,
-                                          P256_POINT_BYTES) == 0,
-           CRYPTO);
-    return OK;
+static const uint8_t order[SCALAR_BYTES] = { 0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00,
+                                             0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+                                             0xbc, 0xe6, 0xfa, 0xad, 0xa7, 0x17, 0x9e, 0x84,
+                                             0xf3, 0xb9, 0xca, 0xc2, 0xfc, 0x63, 0x25, 0x51 };
+
+/* Returns true if key is between 1 and the order minus 1, in constant time. */
+static bool is_in_range(const uint8_t key[static SCALAR_BYTES]) {
+    uint8_t little_endian[2][SCALAR_BYTES];
+    for (size_t i = 0; i < SCALAR_BYTES; i++) {
+        little_endian[0][i] = key[SCALAR_BYTES - 1 - i];
+        little_endian[1][i] = order[SCALAR_BYTES - 1 - i];
+    }
+    const int comparison = sodium_compare(little_endian[0], little_endian[1], SCALAR_BYTES);
+    secret_wipe(little_endian, sizeof(little_endian));
+    return comparison < 0 && sodium_is_zero(key, SCALAR_BYTES) == 0;
 }
 
-/* Converts the DER INTEGER at *at to SCALAR_BYTES bytes, and advances *at. */
-static RC read_scalar(uint8_t **at, const uint8_t *end, uint8_t *out) {
-    size_t len = 0;
-    ENSURE(mbedtls_asn1_get_tag(at, end, &len, MBEDTLS_ASN1_INTEGER) == 0, CRYPTO);
-    size_t used_len = len < SCALAR_BYTES ? len : SCALAR_BYTES; /* Without the sign byte. */
-    *at += len;
-    memset(out, 0, SCALAR_BYTES - used_len);
-    memcpy(out + SCALAR_BYTES - used_len, *at - used_len, used_len);
-    return OK;
+RC p256_public(const uint8_t key[static P256_KEY_BYTES], uint8_t out[static P256_POINT_BYTES]) {
+    ENSURE(is_in_range(key), INVALID);
+    return curves_p256_multiply(key, NULL, out);
 }
 
 /* Replaces s with n - s if that is smaller. Both are valid and public, but many verifiers accept only the
  * smaller one. */
 static void lower_s(uint8_t s[static SCALAR_BYTES]) {
-    static const uint8_t order[SCALAR_BYTES] = { 0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00,
-                                                 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
-                                                 0xbc, 0xe6, 0xfa, 0xad, 0xa7, 0x17, 0x9e, 0x84,
-                                                 0xf3, 0xb9, 0xca, 0xc2, 0xfc, 0x63, 0x25, 0x51 };
     uint8_t negated[SCALAR_BYTES];
     int borrow = 0;
     for (size_t i = SCALAR_BYTES; i > 0; i--) {
@@ -60,31 +47,29 @@ static void lower_s(uint8_t s[static SCALAR_BYTES]) {
     }
 }
 
+/* Converts the next DER INTEGER to SCALAR_BYTES bytes. */
+static RC read_scalar(struct reader *r, uint8_t out[static SCALAR_BYTES]) {
+    struct span head = SPAN_EMPTY;
+    struct span digits = SPAN_EMPTY;
+    TRY(read_span(r, 2, &head));
+    TRY(read_span(r, head.ptr[1], &digits));
+    size_t used_len =
+        digits.len < SCALAR_BYTES ? digits.len : SCALAR_BYTES; /* Without the sign byte. */
+    memset(out, 0, SCALAR_BYTES - used_len);
+    memcpy(out + SCALAR_BYTES - used_len, digits.ptr + digits.len - used_len, used_len);
+    return OK;
+}
+
 RC p256_sign(const uint8_t key[static P256_KEY_BYTES],
              const uint8_t digest[static P256_DIGEST_BYTES],
              uint8_t out[static P256_SIGNATURE_BYTES]) {
-    AUTO(mbedtls_ecdsa_free) mbedtls_ecdsa_context context;
-    mbedtls_ecdsa_init(&context);
-    ENSURE(mbedtls_ecp_read_key(MBEDTLS_ECP_DP_SECP256R1, &context, key, P256_KEY_BYTES) == 0,
-           CRYPTO);
-    uint8_t der[MBEDTLS_ECDSA_MAX_LEN];
+    uint8_t der[CURVES_P256_SIGNATURE_BYTES_MAX];
     size_t len = 0;
-#if MBEDTLS_VERSION_MAJOR >= 3
-    int failed =
-        mbedtls_ecdsa_write_signature(&context, MBEDTLS_MD_SHA256, digest, P256_DIGEST_BYTES, der,
-                                      sizeof(der), &len, random_mbedtls, NULL);
-#else
-    int failed = mbedtls_ecdsa_write_signature(&context, MBEDTLS_MD_SHA256, digest,
-                                               P256_DIGEST_BYTES, der, &len, random_mbedtls, NULL);
-#endif
-    ENSURE(failed == 0, CRYPTO);
-    uint8_t *at = der;
-    const uint8_t *end = der + len;
-    ENSURE(mbedtls_asn1_get_tag(&at, end, &len, MBEDTLS_ASN1_CONSTRUCTED | MBEDTLS_ASN1_SEQUENCE) ==
-               0,
-           CRYPTO);
-    TRY(read_scalar(&at, end, out));
-    TRY(read_scalar(&at, end, out + SCALAR_BYTES));
+    ENSURE(is_in_range(key), CRYPTO);
+    TRY(curves_p256_sign(key, (struct span){ digest, P256_DIGEST_BYTES }, der, &len));
+    struct reader numbers = { der + 2, len - 2 }; /* The content of the SEQUENCE. */
+    TRY(read_scalar(&numbers, out));
+    TRY(read_scalar(&numbers, out + SCALAR_BYTES));
     lower_s(out + SCALAR_BYTES);
     return OK;
 }

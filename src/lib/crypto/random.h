@@ -23,10 +23,3 @@ struct random_nonces {
 };
 /* Like random_bytes, for at most RANDOM_NONCES_BYTES. */
 RC random_nonce(struct random_nonces *nonces, uint8_t *out, size_t len);
-
-/* random_bytes with the signature of mbedTLS's f_rng; context is ignored. Returns 0 or a negative
- * code. */
-int random_mbedtls(void *context, unsigned char *out, size_t len);
-/* Initializes mbedTLS's key store once per process: mbedTLS 3 requires psa_crypto_init() before TLS
- * 1.3. Repeated calls are cheap. CRYPTO if the library fails. */
-RC random_mbedtls_init(void);

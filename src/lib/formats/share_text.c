@@ -399,38 +399,35 @@ RC share_text_tag(const struct share_text *text, struct span share,
     return hkdf(&in, out, SHA256_BYTES);
 }
 
-static RC mac_line(mbedtls_md_context_t *mac, struct span line) {
-    ENSURE(mbedtls_md_hmac_update(mac, line.ptr, line.len) == 0, CRYPTO);
-    ENSURE(mbedtls_md_hmac_update(mac, (const uint8_t *)"\n", 1) == 0, CRYPTO);
-    return OK;
+static void mac_line(struct hmac *mac, struct span line) {
+    hmac_add(mac, line);
+    hmac_add(mac, SPAN_LIT("\n"));
 }
 
 /* Computes the tag over the lines as the parser sees them, except for the first line with a tag, whose value
  * goes to *stated. That stays empty if there is no such line. */
-static RC mac_text(struct span text, struct span share, uint8_t tag[static SHA256_BYTES],
-                   struct span *stated) {
+static void mac_text(struct span text, struct span share, uint8_t tag[static SHA256_BYTES],
+                     struct span *stated) {
     const struct span prefix = SPAN_LIT(TAG_PREFIX);
     struct span line = SPAN_EMPTY;
-    AUTO(mbedtls_md_free) mbedtls_md_context_t mac;
-    mbedtls_md_init(&mac);
-    ENSURE(mbedtls_md_setup(&mac, mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), 1) == 0, CRYPTO);
-    ENSURE(mbedtls_md_hmac_starts(&mac, share.ptr, share.len) == 0, CRYPTO);
-    TRY(mac_line(&mac, SPAN_LIT("nova-kms:share-text:1")));
+    struct hmac mac;
+    hmac_start(&mac, share);
+    mac_line(&mac, SPAN_LIT("nova-kms:share-text:1"));
     while (text_next_line(&text, &line)) {
         if (stated->len == 0 && span_has_prefix(line, prefix)) {
             *stated = (struct span){ line.ptr + prefix.len, line.len - prefix.len };
         } else if (line.len > 0) {
-            TRY(mac_line(&mac, line));
+            mac_line(&mac, line);
         }
     }
-    return mbedtls_md_hmac_finish(&mac, tag) == 0 ? OK : ERR(CRYPTO);
+    hmac_finish(&mac, tag);
 }
 
 RC share_text_append_tag(struct span share, struct writer *out) {
     uint8_t tag[SHA256_BYTES];
     char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
     struct span stated = SPAN_EMPTY;
-    TRY(mac_text(writer_span(out), share, tag, &stated));
+    mac_text(writer_span(out), share, tag, &stated);
     hex_encode((struct span){ tag, sizeof(tag) }, hex);
     return print(out, "\n" TAG_PREFIX "%s\n", hex);
 }
@@ -444,7 +441,7 @@ RC share_text_prove(struct span in, const struct share_text *text, struct span s
     const char *fault = NULL;
     *out = (struct share_proof){ 0 };
     TRY(text_read_document(in, &document, &fault));
-    TRY(mac_text(document, share, tag, &stated));
+    mac_text(document, share, tag, &stated);
     out->is_whole = hex_decode(stated, stated_tag, sizeof(stated_tag)).err == E_OK &&
                     secret_equal(tag, stated_tag, sizeof(tag));
     TRY(share_text_tag(text, share, tag));

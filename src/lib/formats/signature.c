@@ -5,6 +5,7 @@
 #include <mbedtls/pk.h>
 #include <sodium.h>
 
+#include "crypto/mbed.h"
 #include "formats/public_key.h"
 
 #define SCALAR_BYTES ((size_t)32)
@@ -40,11 +41,10 @@ RC signature_write_der(enum named_key_type type, struct span raw, struct writer 
 static RC verify_ecdsa(struct span spki, struct span digest, struct span signature) {
     AUTO(mbedtls_pk_free) mbedtls_pk_context context;
     mbedtls_pk_init(&context);
-    ENSURE(mbedtls_pk_parse_public_key(&context, spki.ptr, spki.len) == 0, CRYPTO);
+    ENSURE(mbed_key_parse_public(&context, spki).err == E_OK, CRYPTO);
     const int failed = mbedtls_pk_verify(&context, MBEDTLS_MD_SHA256, digest.ptr, digest.len,
                                          signature.ptr, signature.len);
-    ENSURE(failed != MBEDTLS_ERR_MPI_ALLOC_FAILED && failed != MBEDTLS_ERR_ECP_ALLOC_FAILED,
-           CRYPTO);
+    ENSURE(!mbed_is_out_of_memory(failed), CRYPTO);
     return failed == 0 ? OK : ERR(BAD_AUTH);
 }
 

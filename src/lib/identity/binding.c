@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "crypto/mbed.h"
 #include "crypto/sha256.h"
 #include "identity/der.h"
 #include "identity/signer.h"
@@ -263,6 +264,9 @@ RC identity_verify_der(struct span der, const struct identity_verify_cfg *cfg,
     *out = (struct identity_peer){ 0 };
     AUTO(mbedtls_x509_crt_free) mbedtls_x509_crt crt;
     mbedtls_x509_crt_init(&crt);
+    if (mbed_init().err != E_OK) {
+        REFUSE(CRYPTO, "The wallet binding could not be checked.");
+    }
     /* mbedTLS does not look past the certificate's own length. */
     if (mbedtls_x509_crt_parse_der(&crt, der.ptr, der.len) != 0 || crt.raw.len != der.len) {
         REFUSE(MALFORMED, "The certificate does not parse as one X.509 certificate in DER.");

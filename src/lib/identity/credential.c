@@ -7,9 +7,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include <mbedtls/ecp.h>
-#include <mbedtls/version.h>
-
+#include "base/secret.h"
+#include "crypto/mbed.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "identity/binding.h"
@@ -130,11 +129,10 @@ static RC write_san(struct writer *out, const char *host) {
 }
 
 static RC generate_key(mbedtls_pk_context *key) {
-    ENSURE(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_ECKEY)) == 0, NOMEM);
-    ENSURE(mbedtls_ecp_gen_key(MBEDTLS_ECP_DP_SECP256R1, mbedtls_pk_ec(*key), random_mbedtls,
-                               NULL) == 0,
-           CRYPTO);
-    return OK;
+    uint8_t scalar[MBED_P256_SCALAR_BYTES];
+    const struct rc rc = mbed_key_generate(key, scalar, sizeof(scalar));
+    secret_wipe(scalar, sizeof(scalar));
+    return rc;
 }
 
 /* Writes the key's SubjectPublicKeyInfo into buf, and points *out at it. */
@@ -252,14 +250,7 @@ static RC write_signature(struct writer *out, mbedtls_pk_context *key, struct sp
     TRY(sha256(body, hash));
     uint8_t bits[1 + MBEDTLS_PK_SIGNATURE_MAX_SIZE] = { 0 }; /* bits[0] = 0: no unused bits. */
     size_t len = 0;
-#if MBEDTLS_VERSION_MAJOR >= 3
-    int code = mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, sizeof(hash), bits + 1,
-                               sizeof(bits) - 1, &len, random_mbedtls, NULL);
-#else
-    int code = mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, sizeof(hash), bits + 1, &len,
-                               random_mbedtls, NULL);
-#endif
-    ENSURE(code == 0, CRYPTO);
+    TRY(mbed_key_sign(key, (struct span){ hash, sizeof(hash) }, bits + 1, &len));
     return der_write(out, DER_BIT_STRING, (struct span){ bits, 1 + len });
 }
 
@@ -330,7 +321,6 @@ static RC fill(struct identity_credential *c, const struct identity_credential_c
     uint8_t offer_value[IDENTITY_TEE_OFFER_BYTES];
     struct writer offer = { offer_value, 0, sizeof(offer_value) };
     status_set(why, STATUS_INTERNAL, "The TLS key could not be made.");
-    TRY(random_mbedtls_init());
     TRY(generate_key(&c->key));
     TRY(make_offer(c, cfg->offer, &offer));
     status_set(why, STATUS_UNAVAILABLE, "The wallet's signer did not sign the TLS key.");

@@ -286,8 +286,11 @@ RC tls_read(struct tls *tls, struct tls_io *io, uint8_t *buf, size_t bytes, size
     tls->io = io;
     int ret = mbedtls_ssl_read(&tls->ssl, buf, bytes);
 #if MBEDTLS_VERSION_MAJOR >= 3
-    /* Other TLS implementations send tickets unasked. */
-    while (ret == MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET) {
+    /* Other TLS implementations send tickets unasked. mbedTLS 4 reports each one twice: first as
+     * WANT_READ, although it has the whole message. */
+    while (ret == MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET ||
+           (ret == MBEDTLS_ERR_SSL_WANT_READ && !tls->config->is_server &&
+            mbedtls_ssl_check_pending(&tls->ssl) != 0)) {
         ret = mbedtls_ssl_read(&tls->ssl, buf, bytes);
     }
 #endif

@@ -2,10 +2,9 @@
 /* Builds the mbedTLS configurations of servers, clients and carriers. */
 #include <stdlib.h>
 
-#include <mbedtls/pk.h>
 #include <mbedtls/version.h>
 
-#include "crypto/random.h"
+#include "crypto/mbed.h"
 #include "net/tls_internal.h"
 
 #define HAS_TLS13 (MBEDTLS_VERSION_MAJOR >= 3)
@@ -103,28 +102,10 @@ static void accept_anybody(struct tls_config *config) {
     mbedtls_ssl_conf_authmode(conf, MBEDTLS_SSL_VERIFY_NONE);
 }
 
-/* mbedTLS 2 computes tables for the key's curve at its first signature and keeps them with the key:
- * make that one here, before several threads sign at once. */
-static RC warm_up(mbedtls_pk_context *key) {
-    const uint8_t hash[32] = { 0 };
-    uint8_t signature[MBEDTLS_PK_SIGNATURE_MAX_SIZE];
-    size_t len = 0;
-#if MBEDTLS_VERSION_MAJOR >= 3
-    int ret = mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, sizeof(hash), signature,
-                              sizeof(signature), &len, random_mbedtls, NULL);
-#else
-    int ret = mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, sizeof(hash), signature, &len,
-                              random_mbedtls, NULL);
-#endif
-    ENSURE(ret == 0, CRYPTO);
-    return OK;
-}
-
 static RC use_credential(struct tls_config *config, struct identity_credential *credential) {
     if (credential == NULL) {
         return OK;
     }
-    TRY(warm_up(identity_credential_key(credential)));
     config->credential = identity_credential_ref(credential);
     int ret = mbedtls_ssl_conf_own_cert(&config->conf, identity_credential_crt(credential),
                                         identity_credential_key(credential));
@@ -136,12 +117,12 @@ static RC fill(struct tls_config *config, struct identity_credential *credential
                const char *const *alpn) {
     mbedtls_ssl_config *conf = &config->conf;
     int endpoint = config->is_server ? MBEDTLS_SSL_IS_SERVER : MBEDTLS_SSL_IS_CLIENT;
-    TRY(random_mbedtls_init());
+    TRY(mbed_init());
     ENSURE(mbedtls_ssl_config_defaults(conf, endpoint, MBEDTLS_SSL_TRANSPORT_STREAM,
                                        MBEDTLS_SSL_PRESET_DEFAULT) == 0,
            CRYPTO);
     restrict_version(config);
-    mbedtls_ssl_conf_rng(conf, random_mbedtls, NULL);
+    MBED_CONF_RANDOM(conf);
     if (config->is_carrier) {
         accept_anybody(config);
     } else {

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
+#include "crypto/mbed.h"
 #include "crypto/random.h"
 #include "state/moment.h"
 #include "state/owner.h"
@@ -94,7 +95,7 @@ static RC make_registry(struct node *node, struct registry **source) {
 
 static RC make_parts(struct node *node, struct registry **source) {
     const struct node_config *config = node->env.cfg->config;
-    TRY(random_mbedtls_init());
+    TRY(mbed_init());
     TRY(keys_ring_init(&node->keys));
     if (!node->env.cfg->is_on_chain) {
         node->env.wallet = node->env.cfg->signer.wallet;

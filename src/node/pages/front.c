@@ -464,8 +464,8 @@ void http_front_write(const struct http_front *front, struct arena *arena, struc
 void http_front_fields(char out[static HTTP_FRONT_FIELDS_BYTES]) {
     uint8_t hash[32];
     char text[BASE64_TEXT_BYTES(sizeof(hash))];
-    int ret = sha256_once(span_str(http_front_style), hash);
-    ASSERT(ret == 0);
+    const struct rc rc = sha256(span_str(http_front_style), hash);
+    ASSERT(rc.err == E_OK);
     base64_encode((struct span){ hash, sizeof(hash) }, text);
     int len =
         snprintf(out, HTTP_FRONT_FIELDS_BYTES,

@@ -1,7 +1,3 @@
-if(NOT TARGET Nettle::Hogweed)
-  nova_pkg(Nettle::Hogweed hogweed)
-  nova_pkg(Gmp::Gmp gmp)
-endif()
 nova_program(odyn-sim
   SOURCES api.c api_attestation.c api_encryption.c api_eth.c api_sim.c cbor.c main.c nsm.c options.c pki.c
     server.c sim.c)

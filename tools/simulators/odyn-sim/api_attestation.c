@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Attestation as Odyn offers it: what it passes to the security module (nsm.h) for each of its endpoints. */
+#include <mbedtls/asn1.h>
 #include <mbedtls/base64.h>
 #include <mbedtls/pk.h>
 
 #include "api.h"
 #include "base/hex.h"
+#include "crypto/mbed.h"
 
 #define SPKI_OF_SECP256K1 \
     "\x30\x56\x30\x10\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x05\x2b\x81\x04\x00\x0a\x03\x42\x00"
@@ -93,17 +95,33 @@ static bool take_base64(const json_t *body, const char *name, struct writer *out
     return true;
 }
 
+#define SPKI_HEAD_BYTES_MAX 32
+
 /* Odyn puts only the bare key into the document, without its algorithm. */
 static bool read_pem(const char *pem, uint8_t buffer[static NSM_KEY_BYTES_MAX], struct span *out) {
     AUTO(mbedtls_pk_free) mbedtls_pk_context pk = { 0 };
     mbedtls_pk_init(&pk);
-    if (mbedtls_pk_parse_public_key(&pk, (const unsigned char *)pem, strlen(pem) + 1) != 0) {
+    if (mbed_key_parse_public(&pk, (struct span){ (const uint8_t *)pem, strlen(pem) + 1 }).err !=
+        E_OK) {
         return false;
     }
-    uint8_t *start = buffer + NSM_KEY_BYTES_MAX; /* mbedTLS writes backwards. */
-    const int len = mbedtls_pk_write_pubkey(&start, buffer, &pk);
-    *out = (struct span){ start, len > 0 ? (size_t)len : 0 };
-    return len > 0;
+    uint8_t spki[NSM_KEY_BYTES_MAX + SPKI_HEAD_BYTES_MAX];
+    const uint8_t *end = spki + sizeof(spki); /* mbedTLS writes backwards. */
+    const int spki_len = mbedtls_pk_write_pubkey_der(&pk, spki, sizeof(spki));
+    uint8_t *at = spki + sizeof(spki) - (spki_len > 0 ? spki_len : 0);
+    const int sequence = MBEDTLS_ASN1_CONSTRUCTED | MBEDTLS_ASN1_SEQUENCE;
+    size_t len = 0;
+    size_t algorithm_len = 0;
+    if (mbedtls_asn1_get_tag(&at, end, &len, sequence) != 0 ||
+        mbedtls_asn1_get_tag(&at, end, &algorithm_len, sequence) != 0) {
+        return false;
+    }
+    at += algorithm_len;
+    if (mbedtls_asn1_get_bitstring_null(&at, end, &len) != 0 || len > NSM_KEY_BYTES_MAX) {
+        return false;
+    }
+    *out = (struct span){ memcpy(buffer, at, len), len };
+    return true;
 }
 
 static void respond(struct sim *sim, const json_t *body, struct span public_key,

@@ -2,9 +2,8 @@
 /* Creates and verifies stateless nonces. */
 #include "http_api/nonce.h"
 
-#include <mbedtls/md.h>
-
 #include "base/hex.h"
+#include "crypto/hkdf.h"
 
 #define TIME_BYTES 6
 #define SAID_BYTES (TIME_BYTES + HTTP_API_NONCE_RANDOM_BYTES)
@@ -14,11 +13,8 @@
  * message. */
 #define TEXT_BYTES_MAX 256
 
-static RC mac(const struct secret *key, const uint8_t *said, uint8_t out[static SHA256_BYTES]) {
-    const mbedtls_md_info_t *info = mbedtls_md_info_from_type(MBEDTLS_MD_SHA256);
-    ENSURE(info != NULL, CRYPTO);
-    ENSURE(mbedtls_md_hmac(info, key->ptr, key->len, said, SAID_BYTES, out) == 0, CRYPTO);
-    return OK;
+static void mac(const struct secret *key, const uint8_t *said, uint8_t out[static SHA256_BYTES]) {
+    hmac_once((struct span){ key->ptr, key->len }, (struct span){ said, SAID_BYTES }, out);
 }
 
 RC http_api_nonce_make(const struct http_api_nonce_cfg *cfg,
@@ -29,7 +25,7 @@ RC http_api_nonce_make(const struct http_api_nonce_cfg *cfg,
         nonce[i] = (uint8_t)(cfg->now_ms >> 8 * (TIME_BYTES - 1 - i));
     }
     memcpy(nonce + TIME_BYTES, random, HTTP_API_NONCE_RANDOM_BYTES);
-    TRY(mac(cfg->key, nonce, nonce + SAID_BYTES));
+    mac(cfg->key, nonce, nonce + SAID_BYTES);
     base64_encode((struct span){ nonce, NONCE_BYTES }, text);
     return OK;
 }
@@ -41,7 +37,7 @@ RC http_api_nonce_check(const struct http_api_nonce_cfg *cfg, struct span text, 
     ENSURE(text.len > 0 && text.len <= TEXT_BYTES_MAX, MALFORMED);
     TRY(base64_decode(text, nonce, &len));
     ENSURE(len == NONCE_BYTES, BAD_AUTH);
-    TRY(mac(cfg->key, nonce, good));
+    mac(cfg->key, nonce, good);
     ENSURE(secret_equal(nonce + SAID_BYTES, good, MAC_BYTES), BAD_AUTH);
     uint64_t made_ms = 0;
     for (size_t i = 0; i < TIME_BYTES; i++) {

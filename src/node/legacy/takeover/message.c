@@ -6,12 +6,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include <mbedtls/hkdf.h>
-#include <mbedtls/md.h>
-
 #include "base/hex.h"
 #include "base/secret_json.h"
 #include "crypto/aes_gcm.h"
+#include "crypto/hkdf.h"
 #include "crypto/sha256.h"
 
 #define SYNC_PATH "sync_hmac_key"
@@ -54,10 +52,8 @@ RC takeover_sign_body(struct keys_ring *ring, const uint8_t hash[static KEYS_HAS
     uint8_t key[SHA256_BYTES];
     uint8_t mac[SHA256_BYTES];
     TRY(derive_sync_key(ring, hash, key));
-    int failed = mbedtls_md_hmac(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), key, sizeof(key),
-                                 body.ptr, body.len, mac);
+    hmac_once((struct span){ key, sizeof(key) }, body, mac);
     secret_wipe(key, sizeof(key));
-    ENSURE(failed == 0, CRYPTO);
     hex_encode((struct span){ mac, sizeof(mac) }, text);
     return OK;
 }
@@ -140,13 +136,12 @@ static RC derive_key(const struct encrypted_secret *encrypted, const struct enve
                      uint8_t key[static AES_GCM_KEY_BYTES]) {
     uint8_t shared[ENVELOPE_SCALAR_BYTES];
     TRY(envelope_agree(own, &encrypted->sender, shared));
-    const struct span salt = SPAN_LIT(SECRET_SALT);
-    const struct span info = SPAN_LIT(SECRET_INFO);
-    int failed = mbedtls_hkdf(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), salt.ptr, salt.len,
-                              shared, sizeof(shared), info.ptr, info.len, key, AES_GCM_KEY_BYTES);
+    const struct hkdf in = { SPAN_LIT(SECRET_SALT),
+                             { shared, sizeof(shared) },
+                             SPAN_LIT(SECRET_INFO) };
+    const struct rc rc = hkdf(&in, key, AES_GCM_KEY_BYTES);
     secret_wipe(shared, sizeof(shared));
-    ENSURE(failed == 0, CRYPTO);
-    return OK;
+    return rc;
 }
 
 RC takeover_open_secret(struct span answer, const struct envelope_key *key,

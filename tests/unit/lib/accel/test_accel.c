@@ -8,8 +8,9 @@
 #include <sys/random.h>
 
 #include "accel/accel.h"
-#include "accel/curves.h"
+#include "crypto/curves.h"
 #include "crypto/x25519.h"
+#include "ecdsa_der.h"
 #include "seeded.h"
 #include "vectors.h"
 
@@ -19,11 +20,6 @@
     AUTO(mbedtls_ecp_keypair_free) mbedtls_ecp_keypair name; \
     mbedtls_ecp_keypair_init(&(name));                       \
     assert_false(mbedtls_ecp_group_load(&(name).grp, curve))
-#if MBEDTLS_VERSION_MAJOR >= 3
-#define ROOM(buffer) buffer, sizeof(buffer)
-#else
-#define ROOM(buffer) buffer
-#endif
 
 static void bytes_close(struct bytes *b) {
     free(b->ptr);
@@ -63,7 +59,7 @@ static void check_ecdsa(const json_t *row) {
     FIELD(signature);
     PAIR(peer, MBEDTLS_ECP_DP_SECP256R1);
     assert_false(mbedtls_ecp_point_read_binary(&peer.grp, &peer.Q, point.ptr, point.len));
-    int ret = mbedtls_ecdsa_read_signature(&peer, hash.ptr, hash.len, signature.ptr, signature.len);
+    int ret = ecdsa_der_verify(&peer, hash.ptr, hash.len, signature.ptr, signature.len);
     assert_int_equal(ret, is_good(row) ? 0 : MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
@@ -151,14 +147,13 @@ static void compare_signatures(mbedtls_ecp_keypair *p) {
     const size_t hash_len = 20 + below(45);
     size_t len = 0;
     (void)draw(NULL, hash, sizeof(hash));
-    CHECK(mbedtls_ecdsa_write_signature(p, MBEDTLS_MD_SHA256, hash, hash_len, ROOM(der), &len, draw,
-                                        NULL) == 0);
+    CHECK(ecdsa_der_sign(p, (struct span){ hash, hash_len }, der, &len, draw) == 0);
     CHECK(stock_ecdsa_read_signature(p, hash, hash_len, der, len) == 0);
-    CHECK(mbedtls_ecdsa_read_signature(p, hash, hash_len, der, len) == 0);
-    CHECK(mbedtls_ecdsa_read_signature(p, hash, hash_len, der, len + 1) != 0);
-    CHECK(mbedtls_ecdsa_read_signature(p, hash, hash_len, der, below(len)) != 0);
+    CHECK(ecdsa_der_verify(p, hash, hash_len, der, len) == 0);
+    CHECK(ecdsa_der_verify(p, hash, hash_len, der, len + 1) != 0);
+    CHECK(ecdsa_der_verify(p, hash, hash_len, der, below(len)) != 0);
     der[below(len)] ^= 1;
-    CHECK(mbedtls_ecdsa_read_signature(p, hash, hash_len, der, len) != 0);
+    CHECK(ecdsa_der_verify(p, hash, hash_len, der, len) != 0);
 }
 
 static void compare_curve(void) {
@@ -197,7 +192,7 @@ static void test_a_signature_of_zeros(void **state) {
     static const uint8_t hash[32];
     PAIR(p, MBEDTLS_ECP_DP_SECP256R1);
     assert_false(mbedtls_ecp_copy(&p.Q, &p.grp.G));
-    assert_int_equal(mbedtls_ecdsa_read_signature(&p, hash, sizeof(hash), der, sizeof(der)),
+    assert_int_equal(ecdsa_der_verify(&p, hash, sizeof(hash), der, sizeof(der)),
                      MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
@@ -216,19 +211,19 @@ ssize_t faulty_getrandom(void *out, size_t len, unsigned flags) {
 }
 
 struct der {
-    uint8_t bytes[ACCEL_P256_SIGNATURE_BYTES_MAX + 2];
+    uint8_t bytes[CURVES_P256_SIGNATURE_BYTES_MAX + 2];
     size_t len;
 };
 
 static struct der sign(const uint8_t *key, const uint8_t *hash) {
     struct der der = { 0 };
-    assert_ok(accel_p256_sign(key, (struct span){ hash, 32 }, der.bytes, &der.len));
+    assert_ok(curves_p256_sign(key, (struct span){ hash, 32 }, der.bytes, &der.len));
     return der;
 }
 
 static enum err verify(const uint8_t *point, const uint8_t *hash, struct der der) {
-    return accel_p256_verify((struct span){ point, ACCEL_P256_POINT_BYTES },
-                             (struct span){ hash, 32 }, (struct span){ der.bytes, der.len })
+    return curves_p256_verify((struct span){ point, CURVES_P256_POINT_BYTES },
+                              (struct span){ hash, 32 }, (struct span){ der.bytes, der.len })
         .err;
 }
 
@@ -248,7 +243,8 @@ static void test_nonces_survive_weak_randomness(void **state) {
     assert_false(share_a_nonce(sign(a, a), sign(a, b)));
     assert_false(share_a_nonce(sign(a, a), sign(b, a)));
     randomness = RANDOM_FAILS;
-    assert_int_equal(accel_p256_sign(a, (struct span){ a, 32 }, der.bytes, &der.len).err, E_CRYPTO);
+    assert_int_equal(curves_p256_sign(a, (struct span){ a, 32 }, der.bytes, &der.len).err,
+                     E_CRYPTO);
     randomness = RANDOM_WORKS;
 }
 
@@ -265,9 +261,9 @@ static void test_only_strict_der_verifies(void **state) {
     (void)state;
     static const uint8_t key[32] = { 7 };
     uint8_t hash[32] = { 0 };
-    uint8_t point[ACCEL_P256_POINT_BYTES] = { 0 };
+    uint8_t point[CURVES_P256_POINT_BYTES] = { 0 };
     struct der good = { 0 };
-    assert_ok(accel_p256_multiply(key, NULL, point));
+    assert_ok(curves_p256_multiply(key, NULL, point));
     /* Find a signature with room for one more byte, whose r needs a leading zero. */
     randomness = RANDOM_IS_STUCK;
     while (good.len != 71 || good.bytes[3] != 33) {
@@ -299,7 +295,7 @@ static void test_only_strict_der_verifies(void **state) {
     }
     point[64] ^= 1;
     assert_int_equal(verify(point, hash, good), E_BAD_AUTH);
-    assert_int_equal(accel_p256_multiply(key, point, point).err, E_CRYPTO);
+    assert_int_equal(curves_p256_multiply(key, point, point).err, E_CRYPTO);
 }
 
 /* The smallest and largest keys, and hashes that are zero or not below the group's order. */
@@ -325,12 +321,12 @@ static void test_p256_extremes(void **state) {
         const uint8_t *hash = hashes[i % TEST_ROWS(hashes)];
         struct der der = sign(key, hash);
         assert_false(stock_ecdsa_read_signature(&a, hash, 32, der.bytes, der.len));
-        assert_false(mbedtls_ecdsa_read_signature(&a, hash, 32, der.bytes, der.len));
+        assert_false(ecdsa_der_verify(&a, hash, 32, der.bytes, der.len));
     }
     /* The key is -16, so with r = 1 and a hash of 16 the verifier's sum is the point at infinity. */
     static const uint8_t der[] = { 0x30, 6, 2, 1, 1, 2, 1, 1 };
     hashes[0][31] = 16;
-    assert_int_equal(mbedtls_ecdsa_read_signature(&a, hashes[0], 32, der, sizeof(der)),
+    assert_int_equal(ecdsa_der_verify(&a, hashes[0], 32, der, sizeof(der)),
                      MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
@@ -360,7 +356,7 @@ static void test_p384_extremes(void **state) {
 static struct {
     alignas(4096) uint8_t stack[1 << 20];
     uint8_t key[32];
-    uint8_t point[ACCEL_P256_POINT_BYTES];
+    uint8_t point[CURVES_P256_POINT_BYTES];
     struct der der;
     bool is_signing;
 } traced;
@@ -370,9 +366,9 @@ static void *run_traced(void *arg) {
     /* Keeps the operation's frames below those that the thread's exit overwrites. */
     volatile uint8_t gap[12000] = { 1 };
     gap[0] = 0;
-    struct rc rc = traced.is_signing ? accel_p256_sign(traced.key, (struct span){ hash, 32 },
-                                                       traced.der.bytes, &traced.der.len)
-                                     : accel_p256_multiply(traced.key, traced.point, traced.point);
+    struct rc rc = traced.is_signing ? curves_p256_sign(traced.key, (struct span){ hash, 32 },
+                                                        traced.der.bytes, &traced.der.len)
+                                     : curves_p256_multiply(traced.key, traced.point, traced.point);
     return rc.err == E_OK && gap[0] == 0 ? arg : NULL;
 }
 
@@ -421,7 +417,7 @@ static void test_p256_leaves_no_secret_on_the_stack(void **state) {
     assert_not_on_stack(k);
     assert_not_on_stack(&p.d);
 
-    assert_ok(accel_p256_multiply(traced.key, NULL, traced.point));
+    assert_ok(curves_p256_multiply(traced.key, NULL, traced.point));
     trace(false);
     assert_false(mbedtls_mpi_read_binary(k, traced.point + 1, 32));
     assert_not_on_stack(k);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <mbedtls/gcm.h>
+#include <psa/crypto.h>
 
 #include "crypto/aes_gcm.h"
 #include "test.h"
@@ -27,14 +27,18 @@ static uint8_t *filled(size_t len, uint8_t seed) {
 /* As another implementation seals it. */
 static uint8_t *seal_elsewhere(struct span aad, struct span plain) {
     uint8_t *sealed = filled(plain.len + AES_GCM_TAG_BYTES, 0);
-    mbedtls_gcm_context ctx;
-    mbedtls_gcm_init(&ctx);
-    assert_int_equal(mbedtls_gcm_setkey(&ctx, MBEDTLS_CIPHER_ID_AES, key, 8 * sizeof(key)), 0);
-    assert_int_equal(mbedtls_gcm_crypt_and_tag(&ctx, MBEDTLS_GCM_ENCRYPT, plain.len, nonce,
-                                               sizeof(nonce), aad.ptr, aad.len, plain.ptr, sealed,
-                                               AES_GCM_TAG_BYTES, sealed + plain.len),
-                     0);
-    mbedtls_gcm_free(&ctx);
+    psa_key_attributes_t attributes = psa_key_attributes_init();
+    psa_key_id_t id = 0;
+    size_t len = 0;
+    psa_set_key_type(&attributes, PSA_KEY_TYPE_AES);
+    psa_set_key_algorithm(&attributes, PSA_ALG_GCM);
+    psa_set_key_usage_flags(&attributes, PSA_KEY_USAGE_ENCRYPT);
+    assert_false(psa_crypto_init());
+    assert_false(psa_import_key(&attributes, key, sizeof(key), &id));
+    assert_false(psa_aead_encrypt(id, PSA_ALG_GCM, nonce, sizeof(nonce), aad.ptr, aad.len,
+                                  plain.ptr, plain.len, sealed, plain.len + AES_GCM_TAG_BYTES,
+                                  &len));
+    assert_false(psa_destroy_key(id));
     return sealed;
 }
 

@@ -35,22 +35,10 @@ static void test_no_nonce_comes_twice(void **state) {
     }
 }
 
-static void test_for_mbedtls(void **state) {
-    (void)state;
-    uint8_t a[32] = { 0 };
-    uint8_t b[32] = { 0 };
-    assert_int_equal(random_mbedtls(NULL, a, sizeof(a)), 0);
-    assert_int_equal(random_mbedtls(NULL, b, sizeof(b)), 0);
-    assert_memory_not_equal(a, b, sizeof(a));
-    assert_ok(random_mbedtls_init());
-    assert_ok(random_mbedtls_init());
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fills_every_byte),
         cmocka_unit_test(test_no_nonce_comes_twice),
-        cmocka_unit_test(test_for_mbedtls),
     };
     return cmocka_run_group_tests_name("random", tests, NULL, NULL);
 }

@@ -2,16 +2,13 @@
 #include <stdio.h>
 #include <time.h>
 
-#include <mbedtls/ecp.h>
-#include <mbedtls/rsa.h>
-#include <mbedtls/version.h>
-
-#include "crypto/random.h"
+#include "crypto/mbed.h"
 #include "identity/binding.h"
 #include "identity/der.h"
 #include "identity/keyfile.h"
 #include "test.h"
 #include "vectors.h"
+#include "x509_writer.h"
 
 #define NOW 1700000000u
 #define HOUR 3600
@@ -28,18 +25,22 @@ struct fixture {
 
 enum key_kind { KEY_P256, KEY_P384, KEY_RSA };
 
+static const char rsa_public_key[] =
+    "-----BEGIN PUBLIC KEY-----\n"
+    "MIGfMA0GCSqGSIb3DQEBAQUAA4GNADCBiQKBgQC9EM5DYiC5wTrtbQSCl8zAonfd\n"
+    "ajM3IWkmmQ+D8hVyqqVFkFRI3w2xgBxJdVspfZlrUaM+qgzv6hFWUPC4g7RT9YtD\n"
+    "yIznnIzdGvzf0+S+28j5qtxpMHWL4epiajpQLhFT4l1CtjN3ejOcWYbo4bP/TgTt\n"
+    "kwBL1fqE/+nsSlTiGwIDAQAB\n"
+    "-----END PUBLIC KEY-----\n";
+
 static void make_key(mbedtls_pk_context *key, enum key_kind kind) {
-    mbedtls_pk_init(key);
     if (kind == KEY_RSA) {
-        assert_int_equal(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)), 0);
-        assert_int_equal(
-            mbedtls_rsa_gen_key(mbedtls_pk_rsa(*key), random_mbedtls, NULL, 1024, 65537), 0);
+        mbedtls_pk_init(key);
+        assert_ok(mbed_key_parse_public(
+            key, (struct span){ (const uint8_t *)rsa_public_key, sizeof(rsa_public_key) }));
         return;
     }
-    mbedtls_ecp_group_id curve =
-        kind == KEY_P256 ? MBEDTLS_ECP_DP_SECP256R1 : MBEDTLS_ECP_DP_SECP384R1;
-    assert_int_equal(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_ECKEY)), 0);
-    assert_int_equal(mbedtls_ecp_gen_key(curve, mbedtls_pk_ec(*key), random_mbedtls, NULL), 0);
+    x509_make_key(key, kind == KEY_P256 ? MBED_P256_SCALAR_BYTES : MBED_P384_SCALAR_BYTES);
 }
 
 static void format_date(int64_t unix_s, char text[static 15]) {
@@ -51,6 +52,8 @@ static void format_date(int64_t unix_s, char text[static 15]) {
 
 static size_t write_certificate(mbedtls_pk_context *key, int64_t from, int64_t to,
                                 uint8_t der[static 2048]) {
+    AUTO(mbedtls_pk_free) mbedtls_pk_context issuer;
+    make_key(&issuer, KEY_P256);
     mbedtls_x509write_cert w;
     mbedtls_x509write_crt_init(&w);
     char from_text[15];
@@ -60,21 +63,12 @@ static size_t write_certificate(mbedtls_pk_context *key, int64_t from, int64_t t
     mbedtls_x509write_crt_set_version(&w, MBEDTLS_X509_CRT_VERSION_3);
     mbedtls_x509write_crt_set_md_alg(&w, MBEDTLS_MD_SHA256);
     mbedtls_x509write_crt_set_subject_key(&w, key);
-    mbedtls_x509write_crt_set_issuer_key(&w, key);
+    mbedtls_x509write_crt_set_issuer_key(&w, &issuer);
     assert_int_equal(mbedtls_x509write_crt_set_subject_name(&w, "CN=test"), 0);
     assert_int_equal(mbedtls_x509write_crt_set_issuer_name(&w, "CN=test"), 0);
     assert_int_equal(mbedtls_x509write_crt_set_validity(&w, from_text, to_text), 0);
-#if MBEDTLS_VERSION_NUMBER >= 0x03040000
-    uint8_t serial = 1;
-    assert_int_equal(mbedtls_x509write_crt_set_serial_raw(&w, &serial, 1), 0);
-#else
-    mbedtls_mpi serial;
-    mbedtls_mpi_init(&serial);
-    assert_int_equal(mbedtls_mpi_lset(&serial, 1), 0);
-    assert_int_equal(mbedtls_x509write_crt_set_serial(&w, &serial), 0);
-    mbedtls_mpi_free(&serial);
-#endif
-    int len = mbedtls_x509write_crt_der(&w, der, 2048, random_mbedtls, NULL);
+    x509_set_serial(&w);
+    int len = mbedtls_x509write_crt_der(MBED_WITH_RANDOM(&w, der, 2048));
     assert_true(len > 0);
     memmove(der, der + 2048 - len, (size_t)len);
     mbedtls_x509write_crt_free(&w);

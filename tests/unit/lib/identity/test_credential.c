@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <pthread.h>
 
-#include <mbedtls/version.h>
-
-#include "crypto/random.h"
+#include "crypto/mbed.h"
 #include "identity/binding.h"
 #include "identity/credential.h"
 #include "identity/der.h"
@@ -253,15 +251,9 @@ static void *hold_and_sign(void *arg) {
         struct identity_credential *again = identity_credential_ref(mine);
         uint8_t signature[MBEDTLS_PK_SIGNATURE_MAX_SIZE];
         size_t len = 0;
-#if MBEDTLS_VERSION_MAJOR >= 3
-        int code =
-            mbedtls_pk_sign(identity_credential_key(again), MBEDTLS_MD_SHA256, hash, sizeof(hash),
-                            signature, sizeof(signature), &len, random_mbedtls, NULL);
-#else
-        int code = mbedtls_pk_sign(identity_credential_key(again), MBEDTLS_MD_SHA256, hash,
-                                   sizeof(hash), signature, &len, random_mbedtls, NULL);
-#endif
-        ok = code == 0 ? ok : NULL;
+        const struct rc rc = mbed_key_sign(identity_credential_key(again),
+                                           (struct span){ hash, sizeof(hash) }, signature, &len);
+        ok = rc.err == E_OK ? ok : NULL;
         identity_credential_close(&again);
     }
     identity_credential_close(&mine);

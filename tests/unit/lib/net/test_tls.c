@@ -578,31 +578,38 @@ static void test_only_one_fallback_and_none_if_tls13_is_needed(void **state) {
 }
 
 #ifdef TEST_ACCELERATED
-#include "accel/curves.h"
 #include "crypto/aes_gcm.h"
+#include "crypto/curves.h"
+#include "crypto/x25519.h"
 
 #define COUNTED(name)                                         \
     static unsigned name##_count;                             \
     __typeof__(name) counted_##name __asm__("__wrap_" #name); \
     __typeof__(name) real_##name __asm__("__real_" #name)
-COUNTED(accel_x25519_multiply);
-COUNTED(accel_p256_sign);
-COUNTED(accel_p256_verify);
+COUNTED(x25519_public);
+COUNTED(x25519_shared);
+COUNTED(curves_p256_sign);
+COUNTED(curves_p256_verify);
 COUNTED(aes_gcm_key_init);
 
-RC counted_accel_x25519_multiply(const uint8_t *key, const uint8_t *point, uint8_t *out) {
-    accel_x25519_multiply_count++;
-    return real_accel_x25519_multiply(key, point, out);
+RC counted_x25519_public(const uint8_t *key, uint8_t *out) {
+    x25519_public_count++;
+    return real_x25519_public(key, out);
 }
 
-RC counted_accel_p256_sign(const uint8_t *key, struct span hash, uint8_t *out, size_t *len) {
-    accel_p256_sign_count++;
-    return real_accel_p256_sign(key, hash, out, len);
+RC counted_x25519_shared(const uint8_t *key, const uint8_t *peer, uint8_t *out) {
+    x25519_shared_count++;
+    return real_x25519_shared(key, peer, out);
 }
 
-RC counted_accel_p256_verify(struct span point, struct span hash, struct span signature) {
-    accel_p256_verify_count++;
-    return real_accel_p256_verify(point, hash, signature);
+RC counted_curves_p256_sign(const uint8_t *key, struct span hash, uint8_t *out, size_t *len) {
+    curves_p256_sign_count++;
+    return real_curves_p256_sign(key, hash, out, len);
+}
+
+RC counted_curves_p256_verify(struct span point, struct span hash, struct span signature) {
+    curves_p256_verify_count++;
+    return real_curves_p256_verify(point, hash, signature);
 }
 
 RC counted_aes_gcm_key_init(struct aes_gcm_key *key, struct span bytes) {
@@ -615,16 +622,20 @@ static void test_all_arithmetic_is_accelerated(void **state) {
     (void)state;
     struct pair *p = &the_pair;
     open_pair(p, (struct how){ good(1), good(2), TLS_ALPN_NOVAKMS, NULL, NULL });
-    accel_x25519_multiply_count = 0;
-    accel_p256_sign_count = 0;
-    accel_p256_verify_count = 0;
+    x25519_public_count = 0;
+    x25519_shared_count = 0;
+    curves_p256_sign_count = 0;
+    curves_p256_verify_count = 0;
     aes_gcm_key_init_count = 0;
     shake(p, SIZE_MAX);
     assert_ok(p->server.rc);
-    assert_int_equal(accel_x25519_multiply_count, 4);
-    assert_int_equal(accel_p256_sign_count, 2);
-    assert_int_equal(accel_p256_verify_count, 2);
-    assert_int_equal(aes_gcm_key_init_count, tls_version(p->server.tls) == 13 ? 8 : 4);
+    assert_int_equal(x25519_public_count, 2);
+    assert_int_equal(x25519_shared_count, 2);
+    assert_int_equal(curves_p256_sign_count, 2);
+    assert_int_equal(curves_p256_verify_count, 2);
+    /* mbedTLS 4 expands the key for each of the eight records, on both sides. */
+    const unsigned tls13_count = MBEDTLS_VERSION_MAJOR >= 4 ? 16 : 8;
+    assert_int_equal(aes_gcm_key_init_count, tls_version(p->server.tls) == 13 ? tls13_count : 4);
     close_pair(p);
 }
 #endif

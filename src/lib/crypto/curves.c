@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 and P-384 on top of nettle's hogweed, and X25519 on top of libsodium. See curves.h.
+/* P-256 and P-384 on top of nettle's hogweed. See curves.h.
  *
  * GMP's integers (mpz_t) drop leading zeros, so their timing depends on the value. They hold only
  * public values here. Private keys and shared points are copied as arrays of limbs of fixed size. */
-#include "accel/curves.h"
+#include "crypto/curves.h"
 
 #include <nettle/bignum.h>
 #include <nettle/ecc-curve.h>
 #include <nettle/ecdsa.h>
 #include <nettle/hmac.h>
-#include <sodium.h>
 
-#include "accel/scratch.h"
 #include "base/secret.h"
 #include "crypto/random.h"
+#include "crypto/scratch.h"
 
 #define SIGNATURE_BYTES_MAX(number_bytes) (2 * (number_bytes) + 8)
 #define POINT_UNCOMPRESSED 0x04
@@ -21,20 +20,6 @@
 #define DER_INTEGER 0x02
 
 _Static_assert(GMP_NAIL_BITS == 0, "every bit of a limb is used");
-
-RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
-                         uint8_t out[static ACCEL_KEY_BYTES]) {
-    ENSURE(sodium_init() >= 0, CRYPTO);
-    uint8_t product[ACCEL_KEY_BYTES]; /* libsodium writes its output before it reads the point. */
-    int ret = point == NULL ? crypto_scalarmult_curve25519_base(product, key)
-                            : crypto_scalarmult_curve25519(product, key, point);
-    if (ret == 0) {
-        memcpy(out, product, sizeof(product));
-    }
-    secret_wipe(product, sizeof(product));
-    ENSURE(ret == 0, CRYPTO);
-    return OK;
-}
 
 /* The static functions below allocate from the caller's scratch. */
 
@@ -68,10 +53,10 @@ static bool load_point(struct ecc_point *out, const struct ecc_curve *curve, con
 static RC multiply(const struct ecc_curve *curve, const uint8_t *key, const uint8_t *point,
                    uint8_t *out) {
     const size_t len = ecc_bit_size(curve) / 8;
-    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    AUTO(scratch_close) struct scratch scratch = { 0 };
     struct ecc_scalar factor = { 0 };
     struct ecc_point product = { 0 };
-    accel_scratch_init(&scratch);
+    scratch_init(&scratch);
     load_key(&factor, curve, key);
     ecc_point_init(&product, curve);
     if (point == NULL) {
@@ -87,19 +72,19 @@ static RC multiply(const struct ecc_curve *curve, const uint8_t *key, const uint
     return OK;
 }
 
-RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
-                       uint8_t out[static ACCEL_P256_POINT_BYTES]) {
+RC curves_p256_multiply(const uint8_t key[static CURVES_KEY_BYTES], const uint8_t *point,
+                        uint8_t out[static CURVES_P256_POINT_BYTES]) {
     return multiply(nettle_get_secp_256r1(), key, point, out);
 }
 
-RC accel_p384_multiply(const uint8_t key[static ACCEL_P384_KEY_BYTES], const uint8_t *point,
-                       uint8_t out[static ACCEL_P384_POINT_BYTES]) {
+RC curves_p384_multiply(const uint8_t key[static CURVES_P384_KEY_BYTES], const uint8_t *point,
+                        uint8_t out[static CURVES_P384_POINT_BYTES]) {
     return multiply(nettle_get_secp_384r1(), key, point, out);
 }
 
 static size_t write_integer(const mpz_t number, uint8_t *out) {
     size_t len = nettle_mpz_sizeinbase_256_s(number);
-    ASSERT(len <= ACCEL_P384_KEY_BYTES + 1);
+    ASSERT(len <= CURVES_P384_KEY_BYTES + 1);
     out[0] = DER_INTEGER;
     out[1] = (uint8_t)len;
     nettle_mpz_get_str_256(len, out + 2, number);
@@ -130,7 +115,7 @@ static RC read_integer(struct reader *r, size_t number_bytes, mpz_t out) {
 static RC read_signature(struct span der, size_t number_bytes, struct dsa_signature *out) {
     struct reader r = { der.ptr, der.len };
     struct span head = SPAN_EMPTY;
-    uint8_t strict[SIGNATURE_BYTES_MAX(ACCEL_P384_KEY_BYTES)] = { 0 };
+    uint8_t strict[SIGNATURE_BYTES_MAX(CURVES_P384_KEY_BYTES)] = { 0 };
     ENSURE(der.len <= SIGNATURE_BYTES_MAX(number_bytes), TOO_BIG);
     dsa_signature_init(out);
     TRY(read_span(&r, 2, &head));
@@ -144,7 +129,7 @@ static RC read_signature(struct span der, size_t number_bytes, struct dsa_signat
 struct nonce {
     const uint8_t *key;
     struct span hash;
-    uint8_t random[ACCEL_KEY_BYTES];
+    uint8_t random[CURVES_KEY_BYTES];
     uint64_t attempt;
 };
 
@@ -160,7 +145,7 @@ static void nonce_cb(void *arg, size_t len, uint8_t *out) {
     struct hmac_sha256_ctx hmac = { 0 };
     ASSERT(len == SHA256_DIGEST_SIZE);
     n->attempt++;
-    hmac_sha256_set_key(&hmac, ACCEL_KEY_BYTES, n->key);
+    hmac_sha256_set_key(&hmac, CURVES_KEY_BYTES, n->key);
     hmac_sha256_update(&hmac, sizeof(n->random), n->random);
     hmac_sha256_update(&hmac, sizeof(n->attempt), (const uint8_t *)&n->attempt);
     if (n->hash.len > 0) {
@@ -170,14 +155,14 @@ static void nonce_cb(void *arg, size_t len, uint8_t *out) {
     secret_wipe(&hmac, sizeof(hmac));
 }
 
-RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
-                   uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX], size_t *len) {
+RC curves_p256_sign(const uint8_t key[static CURVES_KEY_BYTES], struct span hash,
+                    uint8_t out[static CURVES_P256_SIGNATURE_BYTES_MAX], size_t *len) {
     AUTO(nonce_close) struct nonce nonce = { .key = key, .hash = hash };
     ENSURE(random_bytes(nonce.random, sizeof(nonce.random)).err == E_OK, CRYPTO);
-    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    AUTO(scratch_close) struct scratch scratch = { 0 };
     struct ecc_scalar secret = { 0 };
     struct dsa_signature signature = { 0 };
-    accel_scratch_init(&scratch);
+    scratch_init(&scratch);
     load_key(&secret, nettle_get_secp_256r1(), key);
     dsa_signature_init(&signature);
     ecdsa_sign(&secret, &nonce, nonce_cb, hash.len, hash.ptr, &signature);
@@ -190,20 +175,20 @@ static RC verify(const struct ecc_curve *curve, struct span point, struct span h
     const size_t number_bytes = ecc_bit_size(curve) / 8;
     /* A single byte would encode the point at infinity, for which anybody can sign. */
     ENSURE(point.len == 1 + 2 * number_bytes, BAD_AUTH);
-    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    AUTO(scratch_close) struct scratch scratch = { 0 };
     struct ecc_point key = { 0 };
     struct dsa_signature numbers = { 0 };
-    accel_scratch_init(&scratch);
+    scratch_init(&scratch);
     ENSURE(load_point(&key, curve, point.ptr), BAD_AUTH);
     ENSURE(read_signature(signature, number_bytes, &numbers).err == E_OK, BAD_AUTH);
     ENSURE(ecdsa_verify(&key, hash.len, hash.ptr, &numbers) == 1, BAD_AUTH);
     return OK;
 }
 
-RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
+RC curves_p256_verify(struct span point, struct span hash, struct span signature) {
     return verify(nettle_get_secp_256r1(), point, hash, signature);
 }
 
-RC accel_p384_verify(struct span point, struct span hash, struct span signature) {
+RC curves_p384_verify(struct span point, struct span hash, struct span signature) {
     return verify(nettle_get_secp_384r1(), point, hash, signature);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GMP's allocation functions, replaced by a bump allocator. See scratch.h. */
-#include "accel/scratch.h"
+#include "crypto/scratch.h"
 
 #include <string.h>
 
@@ -11,7 +11,7 @@
 /* The libraries' frames take less than 2 KiB. The dynamic linker may save all registers below them. */
 #define STACK_WIPE_BYTES 8192
 
-static _Thread_local struct accel_scratch *current;
+static _Thread_local struct scratch *current;
 
 /* The functions that GMP had before. Written once, before main. */
 static struct {
@@ -55,13 +55,13 @@ __attribute__((noinline)) static void wipe_stack(void) {
     secret_wipe(frames, sizeof(frames));
 }
 
-void accel_scratch_init(struct accel_scratch *s) {
+void scratch_init(struct scratch *s) {
     ASSERT(current == NULL);
     s->len = 0;
     current = s;
 }
 
-void accel_scratch_close(struct accel_scratch *s) {
+void scratch_close(struct scratch *s) {
     current = NULL;
     secret_wipe(s->bytes, s->len);
     wipe_stack();

@@ -11,16 +11,16 @@
 #include <stdint.h>
 
 /* The largest operation, a verification on P-384, needs about 3.7 KiB. No input can raise that. */
-#define ACCEL_SCRATCH_BYTES 5120
+#define SCRATCH_BYTES 5120
 
-struct accel_scratch {
+struct scratch {
     size_t len;
-    alignas(max_align_t) uint8_t bytes[ACCEL_SCRATCH_BYTES];
+    alignas(max_align_t) uint8_t bytes[SCRATCH_BYTES];
 };
 
 /* Directs the calling thread's GMP allocations to s, which must be a local variable of the function
  * that calls nettle. A thread has at most one scratch open. Cannot fail. */
-void accel_scratch_init(struct accel_scratch *s);
+void scratch_init(struct scratch *s);
 /* Wipes s, and the stack below the caller, where nettle and GMP keep temporary values. All numbers
  * and points that were allocated from s become invalid, and need no other release. */
-void accel_scratch_close(struct accel_scratch *s);
+void scratch_close(struct scratch *s);
