@@ -25,6 +25,7 @@ from harness import (CHAIN_ID, DEADLINE_S, ROOT, CallError, Closed, Conn, Wallet
 
 sys.path.append(str(ROOT / "tools/internal/testbed"))
 import devnet_caddy  # noqa: E402
+import devnet_sequencer  # noqa: E402
 from attestation_lib import NODE_ENVIRONMENT, image_of, measured_pcrs  # noqa: E402
 
 CONTRACTS = pathlib.Path(os.environ.get("NOVA_CONTRACTS_DIR", ROOT / "contracts"))
@@ -103,21 +104,25 @@ def artifact(name):
 
 
 class Chain:
-    """anvil with a block each second, both registries, the KMS app and a sample app, and Helios before
-    it, through which nodes see it. Its clock starts `behind_s` seconds in the past."""
+    """anvil with both registries, the KMS app and a sample app, and Helios before it, through which
+    nodes see it. It makes a block every 200 ms, or every NOVA_BLOCK_MS. Its clock starts `behind_s`
+    seconds in the past."""
 
     def __init__(self, behind_s=0):
+        self.sequencer = None
         check_built()
         self.dir = tempfile.TemporaryDirectory(prefix="nova-chain-")
         with open(self.dir.name + "/anvil.log", "wb") as log:
             self.process = subprocess.Popen(
-                [str(ANVIL), "--port", "0", "--chain-id", str(CHAIN_ID), "--block-time", "1",
+                [str(ANVIL), "--port", "0", "--chain-id", str(CHAIN_ID), "--no-mining",
+                 *devnet_sequencer.ANVIL_OPTIONS,
                  *(["--timestamp", str(int(time.time()) - behind_s)] if behind_s else [])],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=plain_environment(),
                 start_new_session=True)  # npm's anvil is a script around the real one.
         try:
             self.url = "http://" + eventually("anvil listens", self._listens, every_s=0.1).group(1)
             self.helios = Helios(self.url)
+            self.thaw()
             self.owner = self.rpc("eth_accounts")[0]
             self.nonce = 0
             self.generations = None
@@ -138,6 +143,7 @@ class Chain:
         with contextlib.suppress(ProcessLookupError):
             self.signal(signal.SIGKILL)
         self.process.wait()
+        self.freeze()
         self.dir.cleanup()
 
     def signal(self, number):
@@ -159,7 +165,7 @@ class Chain:
 
     def wait(self, tx):
         receipt = eventually("a transaction is in a block",
-                             lambda: self.rpc("eth_getTransactionReceipt", tx), every_s=0.1)
+                             lambda: self.rpc("eth_getTransactionReceipt", tx), every_s=0.05)
         assert receipt["status"] == "0x1", receipt
         return receipt
 
@@ -234,8 +240,10 @@ class Chain:
 
     def stop_instance(self, *wallets):
         """In one block, as far as it has room; gives the last receipt."""
-        return [self.wait(tx) for tx in [self.begin(self.apps, "stopInstance(address)", w)
-                                         for w in wallets]][-1]
+        self.freeze()
+        sent = [self.begin(self.apps, "stopInstance(address)", w) for w in wallets]
+        self.thaw()
+        return [self.wait(tx) for tx in sent][-1]
 
     def set_app_status(self, app, status):
         self.run(self.apps, "setAppStatus(uint256,uint8)", app, status)
@@ -252,15 +260,26 @@ class Chain:
 
     def freeze(self):
         """No more blocks."""
-        self.rpc("evm_setIntervalMining", 0)
+        if self.sequencer:
+            self.is_frozen.set()
+            self.sequencer.join()
+            self.sequencer = None
 
     def thaw(self):
-        self.rpc("evm_setIntervalMining", 1)
+        self.freeze()
+        self.is_frozen = threading.Event()
+        self.sequencer = threading.Thread(target=devnet_sequencer.produce, daemon=True,
+                                          args=(self.url, devnet_sequencer.BLOCK_MS, self.is_frozen))
+        self.sequencer.start()
 
     def mine(self, count=1):
         """While it is frozen."""
         for _ in range(count):
             self.rpc("evm_mine")
+
+    def mine_at(self, unix_s):
+        self.rpc("evm_setNextBlockTimestamp", unix_s)
+        self.mine()
 
     def pending_count(self):
         return int(self.rpc("txpool_status")["pending"], 16)
@@ -287,13 +306,12 @@ class Chain:
         """The chain's clock has gone back with the blocks, and what an older block says a node takes
         for old: mines one that is not."""
         self.nonce = int(self.rpc("eth_getTransactionCount", self.owner, "latest"), 16)
-        self.rpc("evm_setNextBlockTimestamp", max(former, int(time.time())))
-        self.mine()
+        self.mine_at(max(former, int(time.time())))
 
 
 class Helios:
-    """helios-sim before a chain, or before what stands before it. An eth_call takes no time, unless a
-    test wants it to."""
+    """helios-sim before a chain, or before what stands before it. An eth_call takes no time and a block
+    is seen within 100 ms, unless a test wants otherwise."""
 
     def __init__(self, upstream, call_ms=0):
         self.process = subprocess.Popen(
@@ -490,7 +508,7 @@ class LiveNode:
             "NOVA_APP_REGISTRY_ADDRESS": chain.apps, "KMS_REGISTRY_ADDRESS": chain.kms,
             "KMS_APP_ID": str(KMS_APP), "NODE_URL": self.URL, "NODE_RPC_LISTEN": "127.0.0.1:0",
             "NODE_HTTP_LISTEN": "127.0.0.1:0", "NODE_WORKERS": "2", "HASH_CONFIRMATIONS": "1",
-            "KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
+            "CONFIRMATION_SECONDS": "0", "KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
             "REGISTRY_CACHE_TTL_SECONDS": "60", "HEAD_STALL_SECONDS": "30",
             "KMS_GENERATIONS_ADDRESS": chain.generations}
         self.env.update({**NODE_ENVIRONMENT, **(env or {})})

@@ -31,7 +31,8 @@ CALL_MS = 50  # How long an eth_call takes; a real one takes 750.
 # The nodes look at the chain often, so that a test need not wait for them.
 SETTINGS = {"KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
             "DATA_SYNC_INTERVAL_SECONDS": "1", "RATE_LIMIT_PER_MINUTE": "0",
-            "HASH_CONFIRMATIONS": "1", "PEER_CACHE_TTL_SECONDS": "5", "NODE_WORKERS": "1"}
+            "HASH_CONFIRMATIONS": "1", "CONFIRMATION_SECONDS": "0", "PEER_CACHE_TTL_SECONDS": "5",
+            "NODE_WORKERS": "1"}
 
 
 DRAIN_S = 40  # How long a node may take to end.

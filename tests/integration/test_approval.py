@@ -463,11 +463,11 @@ def set_hash(cluster: Cluster, sender: str, secret_hash: bytes) -> None:
     calls = ((ADMIN, cast("calldata", "resetMasterSecretHash()"), 3),
              (sender, cast("calldata", "setMasterSecretHash(bytes32)", "0x" + secret_hash.hex()), 2))
     chain.rpc("anvil_impersonateAccount", sender)
-    chain.rpc("evm_setIntervalMining", 0)
+    cluster.net.stop_blocks()
     sent = [chain.rpc("eth_sendTransaction", {"from": who, "to": registry, "data": data,
                                               "gas": hex(300_000), "gasPrice": hex(gwei * 10**9)})
             for who, data, gwei in calls]
-    chain.rpc("evm_setIntervalMining", 1)
+    cluster.net.start_blocks()
     chain.confirm(sent)
 
 

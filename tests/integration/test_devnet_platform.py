@@ -17,7 +17,7 @@ from test_devnet import Net, end, run_shown
 IMAGE = {"NODE_RPC_LISTEN", "NODE_HTTP_LISTEN", "ODYN_URL", "HELIOS_RPC_URL", "CHAIN_ID", "KMS_APP_ID",
          "NOVA_APP_REGISTRY_ADDRESS", "KMS_REGISTRY_ADDRESS", "KMS_NODE_TICK_SECONDS",
          "REGISTRY_REFRESH_SECONDS", "HASH_CONFIRMATIONS", "START_WAIT_SECONDS", "RECOVERY_CUSTODIANS",
-         "KMS_GENERATIONS_ADDRESS", "ATTESTATION_ROOT_SHA256"}
+         "CONFIRMATION_SECONDS", "KMS_GENERATIONS_ADDRESS", "ATTESTATION_ROOT_SHA256"}
 PROXY = {"http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "no_proxy", "NO_PROXY"}
 
 
@@ -27,7 +27,8 @@ def net(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Net]:
     net = Net(tmp_path_factory.mktemp("devnet"), "--ready-seconds", str(int(DEADLINE_S)),
               "--nodes", "2", "--register-after", "0", "--call-ms", "100",
               "--set", "KMS_NODE_TICK_SECONDS=1", "--set", "REGISTRY_REFRESH_SECONDS=1",
-              "--set", "HASH_CONFIRMATIONS=1", "--set", "START_WAIT_SECONDS=3")
+              "--set", "HASH_CONFIRMATIONS=1", "--set", "CONFIRMATION_SECONDS=0",
+              "--set", "START_WAIT_SECONDS=3")
     yield net
     end(net)
 

@@ -24,9 +24,11 @@ UNKNOWN_TX = "0x" + "17" * 32
 
 @pytest.fixture(scope="module")
 def helios(chain: Chain) -> Iterator[Helios]:
+    chain.freeze()
     helios = Helios(chain.url)
     assert helios.ask("eth_syncing") == NOT_SYNCED
     assert helios.ask("eth_blockNumber")["message"].startswith("out of sync: ")
+    chain.thaw()
     helios.await_head()
     yield helios
     helios.close()
@@ -84,10 +86,10 @@ def test_an_old_head_is_out_of_sync(chain: Chain, helios: Helios) -> None:
 
 
 def test_state_is_there_for_a_while_and_blocks_longer(chain: Chain, helios: Helios) -> None:
-    first = helios.ask("eth_getBlockByNumber", "0x0", False)
-    assert first["number"] == "0x0"
+    assert helios.ask("eth_getBlockByNumber", "0x0", False)["number"] == "0x0"
+    first = helios.ask("eth_getBlockByNumber", hex(int(helios.ask("eth_blockNumber"), 16) - 2), False)
     helios.set(state_blocks=1)
-    old = {"blockNumber": "0x1"}
+    old = {"blockNumber": first["number"]}
     assert "maximum proof window" in helios.ask("eth_call", own_id(chain), old)["message"]
     helios.set(state_blocks=128)
     assert int(helios.ask("eth_getBalance", chain.owner, old), 16) > 0
@@ -125,6 +127,40 @@ def aggregate3(calls: list[tuple[str, int, bytes]]) -> dict[str, str]:
                                                  + b"".join(inner)).hex()}
 
 
+@pytest.fixture
+def steady(helios: Helios) -> Iterator[None]:
+    """The head stays in the cache, so a call has a fixed cost."""
+    helios.set(follows=False)
+    yield
+    helios.set(follows=True)
+
+
+def test_a_missed_block_empties_the_cache(chain: Chain, helios: Helios) -> None:
+    def advance(count: int) -> str:
+        helios.set(follows=False)
+        chain.mine(count)
+        helios.set(follows=True)
+        head = hex(chain.block()[0])
+        eventually("the block is seen", lambda: helios.ask("eth_blockNumber") == head)
+        return head
+
+    def cost(block: str) -> int:
+        before = helios.counts()["upstream"]
+        assert int(helios.ask("eth_call", own_id(chain), block), 16) == KMS_APP
+        return int(helios.counts()["upstream"] - before)
+
+    chain.freeze()
+    try:
+        block = advance(1)
+        advance(1)
+        assert cost(block) == 20
+        head = advance(2)
+        assert (cost(head), cost(block)) == (20, 2 + 3 * 20)
+    finally:
+        chain.thaw()
+
+
+@pytest.mark.usefixtures("steady")
 def test_many_reads_are_one_call_that_is_counted_with_its_requests(
         chain: Chain, helios: Helios) -> None:
     read = bytes.fromhex(calldata("kmsAppId()")[2:])
@@ -138,6 +174,7 @@ def test_many_reads_are_one_call_that_is_counted_with_its_requests(
     assert helios.counts()["upstream"] == single["upstream"] + 20
 
 
+@pytest.mark.usefixtures("steady")
 def test_without_access_lists_each_slot_is_a_request(chain: Chain, helios: Helios) -> None:
     def cost(wallet_count: int) -> tuple[int, float]:
         """Each wallet is one slot of a mapping."""

@@ -77,7 +77,7 @@ static void open_replica(struct world *w, struct machine *m) {
                                      .leave_ms = LEAVE_MS,
                                      .silent_keep_ms = KEEP_MS,
                                      .clock_skew_ms = SKEW_MS,
-                                     .head_lag_max = 8,
+                                     .head_lag_ms_max = 8 * BLOCK_MS,
                                      .compact_after_ms = RETENTION_MS + SKEW_MS,
                                      .members_age_max_ms = CACHE_TTL_MS };
     struct rc rc = replica_init(&m->replica, &cfg);

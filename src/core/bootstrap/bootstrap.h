@@ -91,7 +91,7 @@ struct bootstrap_membership {
 };
 
 struct bootstrap_hashes {
-    struct bootstrap_hash confirmed; /* HASH_CONFIRMATIONS below the head. */
+    struct bootstrap_hash confirmed; /* At the newest confirmed block. */
     struct bootstrap_hash latest;    /* At the head. */
     uint64_t as_of_mono_ms;
 };
@@ -111,7 +111,7 @@ enum bootstrap_tx {
     BOOTSTRAP_TX_PENDING,  /* CHECK_TX: known, but not in a block. */
     BOOTSTRAP_TX_MINED,    /* CHECK_TX: mined, and it succeeded. */
     BOOTSTRAP_TX_REVERTED, /* CHECK_TX: mined, but another node was faster. */
-    BOOTSTRAP_TX_UNKNOWN,  /* CHECK_TX: the server dropped it, or its block was rolled back. */
+    BOOTSTRAP_TX_UNKNOWN,  /* CHECK_TX: dropped, rolled back, or below the base fee. */
 };
 
 /* The input of a step: a task has finished, or (is_tick) time has passed. */

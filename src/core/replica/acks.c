@@ -78,7 +78,7 @@ static struct poll ask_around(const struct replica *r, uint64_t now_ms) {
         }
         poll.heard_count++;
         if (m->peer.said.head_block > r->head_block &&
-            m->peer.said.head_block - r->head_block > r->cfg.head_lag_max) {
+            m->peer.said.head_ms > r->head_as_of_ms + r->cfg.head_lag_ms_max) {
             poll.behind_count++;
         }
         if (llabs((long long)m->peer.said.clock_ahead_ms) > r->cfg.clock_skew_ms) {
@@ -93,9 +93,8 @@ bool replica_is_level(const struct replica *r, const struct replica_now *now, st
     struct poll poll = ask_around(r, now->mono_ms);
     if (2 * poll.behind_count > poll.heard_count) {
         status_set(why, STATUS_UNAVAILABLE,
-                   "%zu of %zu members are ahead of its newest block by more than %" PRIu32
-                   " blocks",
-                   poll.behind_count, poll.heard_count, r->cfg.head_lag_max);
+                   "%zu of %zu members are ahead of its newest block by more than %" PRIu32 " s",
+                   poll.behind_count, poll.heard_count, r->cfg.head_lag_ms_max / 1000);
         return false;
     }
     if (2 * poll.skewed_count > poll.heard_count) {

@@ -67,7 +67,10 @@ void member_hear(struct member *m, const struct replica_state *state,
                  const struct replica_now *now) {
     m->peer.said.ms = now->mono_ms;
     m->peer.said.unix_ms = state->unix_ms;
-    m->peer.said.head_block = state->head_block;
+    if (state->head_block != m->peer.said.head_block) {
+        m->peer.said.head_block = state->head_block;
+        m->peer.said.head_ms = now->mono_ms;
+    }
     /* Both are below 2^63, unless the clock is so wrong that any result shows it. */
     m->peer.said.clock_ahead_ms =
         (int64_t)(state->unix_ms & INT64_MAX) - (int64_t)(now->unix_ms & INT64_MAX);

@@ -91,8 +91,11 @@ void replica_note_former_data(struct replica *r, bool was_away) {
     r->was_away = was_away;
 }
 
-void replica_set_head(struct replica *r, uint64_t head_block) {
-    r->head_block = head_block > r->head_block ? head_block : r->head_block;
+void replica_set_head(struct replica *r, uint64_t head_block, uint64_t as_of_ms) {
+    if (head_block > r->head_block) {
+        r->head_block = head_block;
+        r->head_as_of_ms = as_of_ms;
+    }
 }
 
 void replica_restart(struct replica *r, const struct replica_now *now) {

@@ -57,7 +57,8 @@ struct replica_cfg {
     /* How long a starting node waits for a read quorum; at most REPLICA_START_WAIT_MS_MAX. */
     uint32_t start_wait_ms;
     uint32_t clock_skew_ms;
-    uint32_t head_lag_max; /* A node that is more blocks behind most members does not serve. */
+    uint32_t
+        head_lag_ms_max; /* A node whose head lags further behind most members does not serve. */
     /* The version vector drops entries of this age: tombstone_retention_ms plus the clock skew. 0:
      * never. */
     uint64_t compact_after_ms;
@@ -140,8 +141,9 @@ void replica_note_giver(struct replica *r, const struct replica_state *giver,
 /* Call it before the secret is sent to another member, which may use it as soon as its hash is on
  * chain. Only the first call has an effect. */
 void replica_note_shared(struct replica *r, const struct replica_now *now);
-/* Sets the newest block that this node has seen. Ignores an older one. */
-void replica_set_head(struct replica *r, uint64_t head_block);
+/* Sets the newest block that this node has seen, and its date on the monotonic clock. Ignores a lower
+ * block. */
+void replica_set_head(struct replica *r, uint64_t head_block, uint64_t as_of_ms);
 
 /* ---- After a recovery (docs/operators/recovery.md) ---- */
 

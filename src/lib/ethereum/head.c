@@ -21,16 +21,16 @@ static RC check_future(const struct head_anchor *anchor, const struct head *head
                 (unsigned long long)(at.answered_unix_ms / 1000));
 }
 
-static RC check_number(const struct head_anchor *anchor, const struct head *head,
-                       struct status *why) {
-    uint64_t highest = anchor->highest_number;
-    if (head->number >= highest || highest - head->number <= anchor->cfg.reorg_block_count_max) {
+static RC check_reorg(const struct head_anchor *anchor, const struct head *head,
+                      struct status *why) {
+    const struct head *highest = &anchor->highest;
+    if (head->number >= highest->number || ms_of(head) + anchor->cfg.reorg_ms >= ms_of(highest)) {
         return OK;
     }
     return FAIL(why, MALFORMED,
-                "the head went back from block %llu to %llu, must be at most %u blocks",
-                (unsigned long long)highest, (unsigned long long)head->number,
-                anchor->cfg.reorg_block_count_max);
+                "the head went back from block %llu to %llu, must be at most %u s older",
+                (unsigned long long)highest->number, (unsigned long long)head->number,
+                anchor->cfg.reorg_ms / 1000);
 }
 
 static bool hash_equal(const struct head *a, const struct head *b) {
@@ -53,8 +53,8 @@ static void take(struct head_anchor *anchor, const struct head *head, struct hea
     if (!anchor->has_head || bound_ms > anchor->bound_ms) {
         anchor->bound_ms = bound_ms;
     }
-    if (!anchor->has_head || head->number > anchor->highest_number) {
-        anchor->highest_number = head->number;
+    if (!anchor->has_head || head->number > anchor->highest.number) {
+        anchor->highest = *head;
     }
     anchor->latest = *head;
     anchor->has_head = true;
@@ -87,7 +87,7 @@ RC head_take(struct head_anchor *anchor, const struct head *head, struct head_in
     *why = (struct status){ 0 };
     TRY(check_future(anchor, head, at, why));
     if (anchor->has_head) {
-        TRY(check_number(anchor, head, why));
+        TRY(check_reorg(anchor, head, why));
         TRY(check_same(&anchor->latest, head, why));
     }
     take(anchor, head, at);

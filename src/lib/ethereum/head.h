@@ -17,9 +17,10 @@
  *    reject a head that is too old or too far in the future. That limits the one delay that the
  *    anchor cannot detect: a delay common to all heads since startup.
  *  - Later timestamps get later dates, so a newer result is never mistaken for an older one.
+ *    Blocks may share a timestamp, so a date does not identify a block.
  *
  * A head is rejected if it is older than stall_ms by either clock, if its date precedes the
- * monotonic clock's zero, if its number has gone back further than a reorganization may, if it
+ * monotonic clock's zero, if it has gone back further than a reorganization may, if it
  * is in the future, or if it contradicts an earlier response about the same block. */
 #pragma once
 
@@ -37,9 +38,9 @@ struct head {
 };
 
 struct head_cfg {
-    uint32_t stall_ms;              /* HEAD_STALL_SECONDS. */
-    uint32_t skew_ms;               /* The tolerated error of the wall clock. */
-    uint32_t reorg_block_count_max; /* How far a head may be below the highest one seen. */
+    uint32_t stall_ms; /* HEAD_STALL_SECONDS. */
+    uint32_t skew_ms;  /* The tolerated error of the wall clock. */
+    uint32_t reorg_ms; /* How much older than the highest head a lower one may be. */
 };
 
 /* Embed it in its owner. Zero it and set cfg before the first head. */
@@ -47,7 +48,7 @@ struct head_anchor {
     struct head_cfg cfg;
     bool has_head;
     struct head latest;
-    uint64_t highest_number;
+    struct head highest;
     int64_t bound_ms; /* The greatest T - M. */
 };
 

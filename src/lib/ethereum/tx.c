@@ -117,7 +117,7 @@ static bool is_not_yet(const struct jsonrpc_batch *batch) {
 }
 
 RC tx_read_receipt(const struct jsonrpc_batch *batch, const uint8_t hash[static TX_HASH_BYTES],
-                   uint64_t head_number, struct tx_receipt *out, struct status *why) {
+                   struct tx_receipt *out, struct status *why) {
     const json_t *value = NULL;
     uint64_t number = 0;
     uint64_t status = 0;
@@ -138,10 +138,6 @@ RC tx_read_receipt(const struct jsonrpc_batch *batch, const uint8_t hash[static 
     if (status > 1) {
         return FAIL(why, MALFORMED, "the receipt's status must be 0 or 1");
     }
-    *out = (struct tx_receipt){ .is_mined = true,
-                                .is_success = status == 1,
-                                .block_number = number,
-                                .confirmation_count =
-                                    head_number > number ? head_number - number : 0 };
+    *out = (struct tx_receipt){ .is_mined = true, .is_success = status == 1 };
     return OK;
 }

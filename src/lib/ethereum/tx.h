@@ -42,10 +42,8 @@ struct tx_receipt {
     bool
         is_mined; /* False if the server has seen it in no block. The other fields are then zero. */
     bool is_success;
-    uint64_t block_number;
-    uint64_t confirmation_count; /* Blocks between its block and the head. */
 };
 RC tx_ask_receipt(struct jsonrpc_batch *batch, const uint8_t hash[static TX_HASH_BYTES]);
-/* head_number is the number of the newest block. *out is zero on error. */
+/* *out is zero on error. */
 RC tx_read_receipt(const struct jsonrpc_batch *batch, const uint8_t hash[static TX_HASH_BYTES],
-                   uint64_t head_number, struct tx_receipt *out, struct status *why);
+                   struct tx_receipt *out, struct status *why);

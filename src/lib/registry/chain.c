@@ -157,23 +157,68 @@ RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why) {
 
 /* ---- Confirmations ---- */
 
-/* Reads the timestamp of the block confirmation_count below the head. A light client has that
- * header and needs none of the block's state. */
-static RC read_confirmed_time(struct chain *chain, uint64_t *unix_s, struct status *why) {
+/* Reads the block that is depth blocks below the head. A light client needs none of its state. */
+static RC read_block(struct chain *chain, uint64_t depth, struct head *out, struct status *why) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     const json_t *block = NULL;
-    struct head head = { 0 };
     uint64_t base_fee_wei = 0;
-    uint64_t number = chain->head.number - chain->cfg.confirmation_count;
+    uint64_t number = chain->head.number - depth;
     TRY(jsonrpc_batch_add(&batch, "eth_getBlockByNumber",
                           json_pack("[o, b]", jsonrpc_quantity_json(number), 0)));
     TRY(chain_send(chain, &batch, why));
     TRY(result_of(chain, &batch, 0, &block, why));
-    TRY(take_block(chain, block, &head, &base_fee_wei, why));
-    if (head.number != number) {
+    TRY(take_block(chain, block, out, &base_fee_wei, why));
+    if (out->number != number) {
         return refuse_head(chain, "eth_getBlockByNumber returned a different block", why);
     }
-    *unix_s = head.timestamp_unix_s;
+    return OK;
+}
+
+static uint64_t excess(uint64_t a, uint64_t b) {
+    return a > b ? a - b : 0;
+}
+
+bool chain_is_confirmed(const struct chain *chain, const struct head *block) {
+    /* Timestamps are rounded down, so their difference may overstate the time by almost a second. */
+    uint64_t elapsed_s = excess(excess(chain->head.timestamp_unix_s, block->timestamp_unix_s), 1);
+    return excess(chain->head.number, block->number) >= chain->cfg.confirmation_count &&
+           elapsed_s >= chain->cfg.confirmation_s;
+}
+
+/* Doubles the depth until a block is confirmed, and then bisects. An estimate could move backward
+ * between two reads, and a confirmed change would then seem to be undone. */
+RC chain_find_confirmed(struct chain *chain, uint64_t *number, struct status *why) {
+    uint64_t young_depth = chain->cfg.confirmation_count - 1; /* Known to be unconfirmed. */
+    uint64_t old_depth = 0;                                   /* Known to be confirmed, or 0. */
+    uint64_t depth = chain->cfg.confirmation_count;
+    while (old_depth == 0 || old_depth - young_depth > 1) {
+        struct head block = { 0 };
+        depth = depth < chain->head.number ? depth : chain->head.number;
+        ENSURE(depth > young_depth, UNAVAILABLE);
+        TRY(read_block(chain, depth, &block, why));
+        if (chain_is_confirmed(chain, &block)) {
+            old_depth = depth;
+        } else {
+            young_depth = depth;
+        }
+        depth = old_depth == 0 ? 2 * depth : young_depth + (old_depth - young_depth) / 2;
+    }
+    *number = chain->head.number - old_depth;
+    return OK;
+}
+
+/* The registry records a registration's timestamp, but not its block. That block is known only to
+ * precede every block with a later timestamp. */
+static RC confirm_registration(struct chain *chain, uint64_t unix_s, bool *is_confirmed,
+                               struct status *why) {
+    const struct head newest = { .number =
+                                     excess(chain->head.number, chain->cfg.confirmation_count),
+                                 .timestamp_unix_s = unix_s };
+    struct head next = { 0 };
+    if (chain_is_confirmed(chain, &newest)) {
+        TRY(read_block(chain, chain->cfg.confirmation_count - 1, &next, why));
+        *is_confirmed = unix_s < next.timestamp_unix_s;
+    }
     return OK;
 }
 
@@ -182,7 +227,6 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
     struct registry_question question = { .wallet = *wallet, .facts = *facts, .is_whole = true };
     struct registry_question *const questions[] = { &question };
     const struct registry_reading reading = { .questions = questions, .question_count = 1 };
-    uint64_t confirmed_unix_s = 0;
     *facts = (struct auth_facts){ 0 };
     *is_confirmed = false;
     *why = (struct status){ 0 };
@@ -192,12 +236,11 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
         *why = question.why;
         return question.rc;
     }
-    if (question.facts.found && chain->head.number >= chain->cfg.confirmation_count) {
-        TRY(read_confirmed_time(chain, &confirmed_unix_s, why));
+    if (question.facts.found) {
+        TRY(confirm_registration(chain, question.facts.instance.registered_unix_s, is_confirmed,
+                                 why));
     }
     *facts = question.facts;
-    *is_confirmed = question.facts.found && confirmed_unix_s != 0 &&
-                    question.facts.instance.registered_unix_s <= confirmed_unix_s;
     return OK;
 }
 
@@ -234,39 +277,40 @@ static bool hash_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, CHAIN_HASH_BYTES }, (struct span){ b, CHAIN_HASH_BYTES });
 }
 
-/* Returns true if earlier reads show that latest has been unchanged for confirmation_count
- * blocks. */
+/* Returns true if every read since a confirmed block has returned latest. */
 static bool has_stood(struct chain *chain, const uint8_t *latest) {
-    uint64_t head = chain->head.number;
-    if (!chain->has_hash || !hash_equal(chain->hash, latest) || head < chain->hash_since_block) {
+    if (!chain->has_hash || !hash_equal(chain->hash, latest) ||
+        chain->head.number < chain->hash_since.number) {
         chain->has_hash = true;
-        chain->hash_since_block = head;
+        chain->hash_since = chain->head;
         memcpy(chain->hash, latest, CHAIN_HASH_BYTES);
     }
-    return head - chain->hash_since_block >= chain->cfg.confirmation_count;
+    return chain_is_confirmed(chain, &chain->hash_since);
 }
 
-/* Determines the hash as of confirmation_count blocks ago. For that a light client needs a state
- * proof from its upstream server, which may keep no past state. The hash is then confirmed only
- * by observing it for that many blocks. */
+static RC read_confirmed_hash(struct chain *chain, struct status *why) {
+    uint64_t block = 0;
+    TRY(chain_find_confirmed(chain, &block, why));
+    return read_hash(chain, block, chain->confirmed_hash, why);
+}
+
+/* Determines the hash at the newest confirmed block. For that a light client needs a state proof
+ * from its upstream server, which may keep no past state. The hash is then confirmed only by
+ * observing it for long enough. */
 static RC confirm_hash(struct chain *chain, const uint8_t *latest, struct status *why) {
-    uint32_t wanted_count = chain->cfg.confirmation_count;
-    uint64_t head = chain->head.number;
     struct rc rc = OK;
     if (has_stood(chain, latest)) {
         memcpy(chain->confirmed_hash, latest, CHAIN_HASH_BYTES);
-    } else if (head < wanted_count) {
-        rc = FAIL(why, UNAVAILABLE, "the chain has %llu blocks, confirmation needs %u",
-                  (unsigned long long)head, wanted_count);
-        return chain_blame(chain, rc, why);
     } else {
-        rc = read_hash(chain, head - wanted_count, chain->confirmed_hash, why);
+        rc = read_confirmed_hash(chain, why);
     }
     chain->has_confirmed = chain->has_confirmed || rc.err == E_OK;
     if (!chain->has_confirmed && err_class(rc.err) == ERR_RETRY) {
-        status_set(why, STATUS_UNAVAILABLE,
-                   "the hash was first read at block %llu, and is confirmed %u blocks later",
-                   (unsigned long long)chain->hash_since_block, wanted_count);
+        status_set(
+            why, STATUS_UNAVAILABLE,
+            "the hash was first read at block %llu, and is confirmed %u blocks and %u s later",
+            (unsigned long long)chain->hash_since.number, chain->cfg.confirmation_count,
+            chain->cfg.confirmation_s);
         rc = chain_blame(chain, rc, why);
     }
     return chain->has_confirmed && err_class(rc.err) == ERR_RETRY ? OK : rc;
@@ -323,7 +367,7 @@ RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct sta
 }
 
 uint32_t chain_take_rest_ms(struct chain *chain) {
-    uint64_t rest_ms = chain->busy_ms * CHAIN_REST_FACTOR;
+    uint64_t rest_ms = chain->busy_ms;
     chain->busy_ms = 0;
     return rest_ms < CHAIN_REST_MS_MAX ? (uint32_t)rest_ms : CHAIN_REST_MS_MAX;
 }
@@ -340,8 +384,10 @@ static void set_defaults(struct registry_chain_cfg *cfg) {
     DEFAULT(cfg->head_stall_ms, CHAIN_HEAD_STALL_MS);
     DEFAULT(cfg->head_skew_ms, CHAIN_HEAD_SKEW_MS);
     DEFAULT(cfg->head_reuse_ms, CHAIN_HEAD_REUSE_MS);
-    DEFAULT(cfg->reorg_block_count_max, CHAIN_REORG_BLOCK_COUNT);
-    DEFAULT(cfg->confirmation_count, CHAIN_CONFIRMATION_COUNT);
+    if (cfg->confirmation_count == 0) {
+        cfg->confirmation_count = CHAIN_CONFIRMATION_COUNT;
+        cfg->confirmation_s = CHAIN_CONFIRMATION_S;
+    }
     DEFAULT(cfg->refresh_ms, CHAIN_REFRESH_MS);
     DEFAULT(cfg->mono_ms, clock_mono_ms);
     DEFAULT(cfg->unix_ms, clock_unix_ms);
@@ -374,8 +420,8 @@ RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct s
     chain->cfg = *cfg;
     chain->cfg.rpc_url = NULL;
     set_defaults(&chain->cfg);
-    chain->anchor.cfg = (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms,
-                                           chain->cfg.reorg_block_count_max };
+    chain->anchor.cfg =
+        (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
     TRY(init_rpc(chain, cfg->rpc_url, why));
     *out = chain;
     chain = NULL;

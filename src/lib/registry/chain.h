@@ -8,9 +8,10 @@
  * that block (ethereum/head.h). A head is reused for head_reuse_ms, and keeps aging meanwhile.
  * Where the chain has Multicall3, many reads share one eth_call (chain_reads.c).
  *
- * Nodes run on Base, whose sequencer signs a block every two seconds; a light client sees no
- * other finality. "Confirmed" therefore means unchanged for a few blocks, according to the
- * sequencer. That protects against a rolled-back head, but not against the sequencer.
+ * Nodes run on Base, where a light client sees no finality but the sequencer's signature. A change
+ * is "confirmed" once the head is confirmation_count blocks and confirmation_s seconds past it.
+ * That protects against a rolled-back head, but not against the sequencer. Nothing here assumes a
+ * block interval, and many blocks may share a timestamp.
  *
  * Responses are checked against the request: an instance with a different wallet, or an app or
  * version with a different id, is MALFORMED. The error class gives a failure's scope. RETRY
@@ -32,8 +33,9 @@
 #define CHAIN_HEAD_STALL_MS 30000
 #define CHAIN_HEAD_SKEW_MS 5000
 #define CHAIN_HEAD_REUSE_MS 1000
-#define CHAIN_REORG_BLOCK_COUNT 64
+#define CHAIN_REORG_MS 128000
 #define CHAIN_CONFIRMATION_COUNT 3
+#define CHAIN_CONFIRMATION_S 6
 #define CHAIN_REFRESH_MS 10000
 /* The most active instances of the KMS app whose entries are cached. Every start of a node
  * registers a new instance. */
@@ -42,10 +44,8 @@
  * the newest instance is seen quickly. A client reads rarely, and fetches more at once. */
 #define CHAIN_NEW_COUNT 50
 #define CHAIN_NEW_COUNT_MEMBERS_ONLY 200
-/* Limits the load on a light client's upstream server. An eth_call takes about 0.75 s and 20
- * upstream requests. Resting three times as long as the work took keeps that within ten requests
- * per second. */
-#define CHAIN_REST_FACTOR 3
+/* Callers that can wait rest for as long as their eth_calls took together, up to this. That limits the
+ * load on a light client's upstream server. A longer rest would delay revocations. */
 #define CHAIN_REST_MS_MAX 120000u
 /* A slower call counts as this long, so that a long timeout does not postpone the next refresh. */
 #define CHAIN_BUSY_MS_MAX 5000u
@@ -70,8 +70,8 @@ struct registry_chain_cfg {
     uint32_t head_stall_ms; /* HEAD_STALL_SECONDS. */
     uint32_t head_skew_ms;
     uint32_t head_reuse_ms;
-    uint32_t reorg_block_count_max;
     uint32_t confirmation_count; /* HASH_CONFIRMATIONS. */
+    uint32_t confirmation_s;     /* CONFIRMATION_SECONDS. Has its default only if the count is 0. */
     uint32_t refresh_ms;         /* As in struct registry. */
     const atomic_bool *stop;     /* As in struct jsonrpc_cfg. */
     uint64_t (*mono_ms)(void);   /* Tests replace the clocks. */
@@ -101,17 +101,17 @@ void chain_close(struct chain **chain);
 /* KMSRegistry's masterSecretHash, which is all zeros while unset. */
 struct chain_secret_hash {
     uint8_t latest[CHAIN_HASH_BYTES];    /* At the head. */
-    uint8_t confirmed[CHAIN_HASH_BYTES]; /* Unchanged for confirmation_count blocks. */
+    uint8_t confirmed[CHAIN_HASH_BYTES]; /* At the newest confirmed block. */
     struct head head;
     uint64_t as_of_mono_ms; /* The date of the head. */
 };
-/* Reads a new head, and then the hash. Also returns UNAVAILABLE while the chain has fewer than
- * confirmation_count blocks or, if the server cannot read past state, until the hash has been
- * observed for that many blocks. *out is zero on error. */
+/* Reads a new head, and then the hash. Also returns UNAVAILABLE while no block is confirmed or, if
+ * the server cannot read past state, until the block at which the hash was first read is
+ * confirmed. *out is zero on error. */
 RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, struct status *why);
 /* Looks up a wallet at a new head: the node's own, or that of a peer that requests the master
  * secret. On input *facts holds the previous result or zeros; it is zero on error. *is_confirmed
- * is true if the instance was registered at least confirmation_count blocks ago. */
+ * is true if the instance's registration is confirmed. */
 RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
                        bool *is_confirmed, struct status *why);
 

@@ -34,7 +34,7 @@ static RC check_registry(struct chain *chain, const struct chain_reads *reads, s
 }
 
 /* An entry keeps its age only while it and all entries before it are unchanged. */
-static void observe(struct chain_generations *seen, struct span entries, uint64_t head) {
+static void observe(struct chain_generations *seen, struct span entries, const struct head *head) {
     const size_t count = entries.len / ENTRY_BYTES;
     size_t same_count = 0;
     for (size_t i = 0; i < count; i++) {
@@ -46,8 +46,8 @@ static void observe(struct chain_generations *seen, struct span entries, uint64_
         const bool is_same = same_count == i && i < seen->latest.count &&
                              generation_entry_equal(&seen->latest.at[i], &entry);
         same_count += is_same ? 1 : 0;
-        if (!is_same || head < seen->since_block[i]) {
-            seen->since_block[i] = head;
+        if (!is_same || head->number < seen->since[i].number) {
+            seen->since[i] = *head;
         }
         seen->latest.at[i] = entry;
     }
@@ -74,16 +74,15 @@ static RC read_latest(struct chain *chain, struct chain_reads *reads,
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, ABI_ENTRIES, why);
     }
-    observe(seen, entries, reads->block);
+    observe(seen, entries, &chain->head);
     return OK;
 }
 
 /* The contract only appends, so the confirmed entries are the first of those at the head. */
 static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, uint64_t *count,
                                struct status *why) {
-    ENSURE(chain->head.number >= chain->cfg.confirmation_count, UNAVAILABLE);
     chain_reads_close(reads);
-    reads->block = chain->head.number - chain->cfg.confirmation_count;
+    TRY(chain_find_confirmed(chain, &reads->block, why));
     const struct chain_want want = { .function = ABI_COUNT, .slot_count = 1 };
     struct span data = SPAN_EMPTY;
     TRY(chain_read_one(chain, reads, &want, &data, why));
@@ -93,11 +92,10 @@ static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, u
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why) {
     *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, true, why));
-    const uint64_t head = chain->head.number;
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = head };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
     TRY(read_latest(chain, &reads, seen, why));
     while (seen->confirmed_count < seen->latest.count &&
-           head - seen->since_block[seen->confirmed_count] >= chain->cfg.confirmation_count) {
+           chain_is_confirmed(chain, &seen->since[seen->confirmed_count])) {
         seen->confirmed_count++;
     }
     uint64_t count = 0;
@@ -109,10 +107,11 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
         seen->has_confirmed = true;
     }
     if (!seen->has_confirmed) {
-        return FAIL(why, UNAVAILABLE,
-                    "its entries were first read at block %llu, and are confirmed %u blocks later",
-                    (unsigned long long)seen->since_block[seen->confirmed_count],
-                    chain->cfg.confirmation_count);
+        return FAIL(
+            why, UNAVAILABLE,
+            "its entries were first read at block %llu, and are confirmed %u blocks and %u s later",
+            (unsigned long long)seen->since[seen->confirmed_count].number,
+            chain->cfg.confirmation_count, chain->cfg.confirmation_s);
     }
     *why = (struct status){ 0 };
     return OK;

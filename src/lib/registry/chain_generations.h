@@ -7,17 +7,17 @@
 #include "crypto/generation.h"
 #include "registry/chain.h"
 
-/* What has been observed of the contract. Zero it to start. About 14 KiB, so keep it on the heap. */
+/* What has been observed of the contract. Zero it to start. About 19 KiB, so keep it on the heap. */
 struct chain_generations {
-    struct generation_list latest;        /* At the head. */
-    uint64_t since_block[GENERATION_MAX]; /* Where each of them was first seen. */
-    size_t confirmed_count;               /* This many of them are confirmed. */
+    struct generation_list latest;     /* At the head. */
+    struct head since[GENERATION_MAX]; /* Where each of them was first seen. */
+    size_t confirmed_count;            /* This many of them are confirmed. */
     bool has_confirmed;
 };
 /* Reads all entries at a new head, so that a reorganization shows. That is one eth_call, and a second one
  * while an entry is new. MALFORMED also if the address has no code, or the contract belongs to another
- * KMSRegistry. UNAVAILABLE also if the server cannot read past state, until the entries of the first read
- * have been observed for confirmation_count blocks. After an error, do not use *seen except to call again. */
+ * KMSRegistry. UNAVAILABLE also if the server cannot read past state, until the block of the first read
+ * is confirmed. After an error, do not use *seen except to call again. */
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
 
 /* The versions of the KMS app that are not REVOKED. */

@@ -53,15 +53,21 @@ struct chain {
     /* The master secret's hash at the last read, and the block at which it was first seen. */
     bool has_hash;
     uint8_t hash[CHAIN_HASH_BYTES];
-    uint64_t hash_since_block;
+    struct head hash_since;
     bool has_confirmed;
-    uint8_t confirmed_hash[CHAIN_HASH_BYTES]; /* Unchanged for confirmation_count blocks. */
+    uint8_t confirmed_hash[CHAIN_HASH_BYTES];
 };
 
 /* Sets chain->head to the newest block. Unless is_new, reuses a head younger than head_reuse_ms. */
 RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why);
 /* Sends a batch. After a failure the next read starts with a new head. */
 RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why);
+
+/* Returns true if chain->head confirms the block (chain.h). Ignores the block's hash. */
+bool chain_is_confirmed(const struct chain *chain, const struct head *block);
+/* Finds the newest block that chain->head confirms, by reading about ten headers. UNAVAILABLE,
+ * without a message, if there is none. */
+RC chain_find_confirmed(struct chain *chain, uint64_t *number, struct status *why);
 
 /* Prepends the server's name to the error message. Returns rc. */
 RC chain_blame(const struct chain *chain, struct rc rc, struct status *why);

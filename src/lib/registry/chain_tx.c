@@ -71,6 +71,6 @@ RC chain_tx_receipt(struct chain *chain, const uint8_t hash[static TX_HASH_BYTES
     TRY(chain_refresh_head(chain, true, why));
     TRY(tx_ask_receipt(&batch, hash));
     TRY(chain_send(chain, &batch, why));
-    struct rc rc = tx_read_receipt(&batch, hash, chain->head.number, out, why);
+    struct rc rc = tx_read_receipt(&batch, hash, out, why);
     return rc.err == E_OK ? OK : chain_blame(chain, rc, why);
 }

@@ -7,7 +7,7 @@
 #include "replica/voters.h"
 #include "state/degraded.h"
 
-/* A result ages from its block's timestamp, so even a fresh one may be two blocks old. */
+/* A result ages from its block's timestamp, and a light client gets a block some seconds later. */
 #define BLOCK_LAG_MS 4000u
 
 static uint64_t lesser(uint64_t a, uint64_t b) {

@@ -13,9 +13,9 @@
 #define PULL_MARGIN_MS 10000u
 #define PULL_BACKOFF_MIN_MS 100u
 #define PULL_BACKOFF_MAX_MS 3000u
-/* A node that is this many blocks behind most members does not serve. Members read the chain's
- * head every REGISTRY_REFRESH_SECONDS, and treat it as unreadable after HEAD_STALL_SECONDS. */
-#define HEAD_LAG_MAX 120u
+/* A node whose newest block is this much older than those of most members does not serve. Members read the
+ * chain's head every REGISTRY_REFRESH_SECONDS, and treat it as unreadable after HEAD_STALL_SECONDS. */
+#define HEAD_LAG_MS_MAX 240000u
 /* A member that is silent for this many sync intervals, and for at least VOTER_SILENCE_MS, does
  * not count for QUORUM. */
 #define VOTER_SILENCE_INTERVALS 3
@@ -87,7 +87,7 @@ static RC make_replica(struct node *node) {
         .voter_silence_ms = node->env.cfg->is_on_chain ? silence_ms(interval_ms) : 0,
         .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
         .silent_keep_ms = config->tombstone_retention_ms,
-        .head_lag_max = HEAD_LAG_MAX,
+        .head_lag_ms_max = HEAD_LAG_MS_MAX,
         .kms_generations = config->kms_generations,
         .generation_cb = generation_cb,
         .ctx = node->keys,

@@ -53,6 +53,7 @@ struct node {
     uint64_t registry_failed_count;   /* At the last check. */
     struct registry_members *members; /* The watch timer's copy of the member list. */
     uint64_t members_at_ms;      /* The time of the list that was last passed to the cluster. */
+    uint64_t members_block;      /* Its block, since several blocks may have the same time. */
     uint64_t hard_refusal_count; /* Records refused for the hard limits, at the last check. */
     uint64_t hard_refusal_at_ms; /* When that count last grew. */
 

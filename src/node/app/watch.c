@@ -123,10 +123,12 @@ static void watch_members(struct node *node) {
         return;
     }
     service_status_set_members(node->env.status, node->members);
-    const bool is_new =
-        node->members->as_of_mono_ms != node->members_at_ms && !wallet_is_zero(&node->env.wallet);
+    const bool is_new = (node->members->as_of_mono_ms != node->members_at_ms ||
+                         node->members->head_block != node->members_block) &&
+                        !wallet_is_zero(&node->env.wallet);
     if (is_new) {
         node->members_at_ms = node->members->as_of_mono_ms;
+        node->members_block = node->members->head_block;
         cluster_set_members(node->env.cluster, &node->env.wallet, node->members);
         tell_living(node);
     }

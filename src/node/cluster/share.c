@@ -78,7 +78,7 @@ static void check_attestation(struct share *share, const struct auth_instance *r
 }
 
 /* Reads the registry at the chain's head for each request, so that a member that was just removed
- * gets nothing. The registration must also be some blocks old, so that a reorganization cannot undo
+ * gets nothing. The registration must also be confirmed, so that a reorganization cannot undo
  * it. */
 static bool judge(struct share *share, const struct share_question *ask, struct receiver *receiver,
                   struct share_answer *answer) {
@@ -95,9 +95,10 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         return false;
     }
     if (!is_confirmed) {
-        status_set(&answer->why, STATUS_FAILED_PRECONDITION,
-                   "the requester was registered less than %llu blocks ago; retry in a few seconds",
-                   (unsigned long long)share->cfg.chain.confirmation_count);
+        status_set(
+            &answer->why, STATUS_FAILED_PRECONDITION,
+            "the requester was registered less than %u blocks or %u s ago; retry in a few seconds",
+            share->cfg.chain.confirmation_count, share->cfg.chain.confirmation_s);
         return false;
     }
     const struct span key = { facts.instance.tee_pubkey, facts.instance.tee_pubkey_len };

@@ -98,10 +98,15 @@ static const struct config_row common_rows[] = {
            "How long cached registry data stays valid while the registry cannot be read."),
     NUMBER("HEAD_STALL_SECONDS", head_stall_s, "30", 1, 3600,
            "The chain is treated as unreadable if its head has not advanced for this long."),
-    NUMBER("HASH_CONFIRMATIONS", hash_confirmations, "3", 1, 1000,
-           "The number of block confirmations required for the master secret's hash, and for the "
-           "registration of a node that requests the secret. A block takes two seconds, and at "
-           "this depth only the sequencer vouches for it."),
+    NUMBER(
+        "HASH_CONFIRMATIONS", hash_confirmations, "3", 1, 1000,
+        "How many blocks must follow a change on chain before it counts as confirmed. This applies "
+        "to the master secret's hash, its generations, and the registration of a node that "
+        "requests "
+        "the secret. At this depth only the sequencer vouches for a block."),
+    NUMBER("CONFIRMATION_SECONDS", confirmation_s, "", 0, 3600,
+           "How old such a change must also be, by the blocks' timestamps. If unset, twice "
+           "HASH_CONFIRMATIONS."),
     NUMBER("KMS_NODE_TICK_SECONDS", tick_s, "60", 1, 3600,
            "How often membership and the master secret's hash are checked."),
     NUMBER("DATA_SYNC_INTERVAL_SECONDS", data_sync_interval_s, "10", 1, 3600,
@@ -492,6 +497,10 @@ RC config_load(struct node_config *out, unsigned omitted_parts, config_get_fn ge
     load_rows(out, config_rows(), get, ctx, errors);
     load_rows(out, config_build_rows(), get, ctx, errors);
     refuse_rows(get, ctx, errors);
+    if (is_blank(get(ctx, "CONFIRMATION_SECONDS"))) {
+        /* Deployments chose HASH_CONFIRMATIONS for blocks of 2 s, and must keep that time. */
+        out->confirmation_s = 2 * out->hash_confirmations;
+    }
     out->is_store_bytes_set = !is_blank(get(ctx, "MAX_STORE_BYTES"));
     check_legacy(out, omitted_parts, !is_blank(get(ctx, "TAKEOVER_SETTLE_SECONDS")), errors);
     check_chain(out, errors);
@@ -552,6 +561,7 @@ struct registry_chain_cfg config_chain(const struct node_config *config, const a
         .head_stall_ms = (uint32_t)config->head_stall_s * 1000,
         .head_skew_ms = (uint32_t)config->clock_skew_max_ms,
         .confirmation_count = (uint32_t)config->hash_confirmations,
+        .confirmation_s = (uint32_t)config->confirmation_s,
         .stop = stop,
     };
 }

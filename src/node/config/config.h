@@ -60,6 +60,7 @@ struct node_config {
     uint64_t registry_cache_ttl_s;
     uint64_t head_stall_s;
     uint64_t hash_confirmations;
+    uint64_t confirmation_s;
     uint64_t tick_s;
     uint64_t data_sync_interval_s;
     uint64_t peer_cache_ttl_s;

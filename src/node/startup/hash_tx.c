@@ -53,7 +53,7 @@ static uint64_t greater(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-/* Twice the base fee lasts for six full blocks. */
+/* No margin lasts for a known time, so hash_tx_check notices when the base fee has outgrown it. */
 static RC set_fees(struct eip1559_tx *tx, const struct tx_state *state,
                    const struct hash_tx *replaced, struct status *why) {
     bool fits = state->base_fee_wei <= HASH_TX_FEE_WEI_MAX / 4 &&
@@ -196,6 +196,10 @@ RC hash_tx_check(struct hash_tx *tx, const struct hash_tx_world *world, enum boo
         return OK;
     }
     TRY(chain_tx_state(world->chain, &world->sender, &state, why));
+    if (state.base_fee_wei > tx->tx.max_fee_per_gas_wei) {
+        tx->is_underpriced = true; /* It cannot be mined, so send it again without waiting. */
+        return OK;
+    }
     /* While the nonce is unused, a pending transaction with that nonce is one of our versions.
      * If the server cannot report pending transactions, assume that it has ours until the wait
      * times out. */

@@ -25,7 +25,7 @@ struct hash_tx {
     struct eip1559_tx tx; /* data is not set. */
     struct odyn_raw_tx raw;
     uint64_t signed_at_ms;
-    bool is_underpriced; /* The server has another transaction with this nonce and no lower fee. */
+    bool is_underpriced; /* The base fee, or another transaction with this nonce, outbids it. */
     uint8_t versions[HASH_TX_VERSION_COUNT_MAX][TX_HASH_BYTES];
     size_t version_count;
 };

@@ -259,7 +259,7 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
     net.up(argparse.Namespace(
         nodes=1, start=True, wires=True, together=False, set=[("KMS_NODE_TICK_SECONDS", "1")],
         direct=False, build=options.build, call_ms=options.call_ms,
-        register_after=options.register_after))
+        register_after=options.register_after, block_ms=options.block_ms))
     net.await_ready(STEP_S)
     for _ in range(options.nodes - 1):
         say("one more node registers, and fetches the master secret and all data")

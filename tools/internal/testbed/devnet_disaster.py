@@ -49,7 +49,8 @@ def list_steps(site: Site, options: argparse.Namespace) -> list[tuple[str, Calla
         ACTIONS["resume" if options.no_backup else "restore-new"].text))
     settings = {"KMS_NODE_TICK_SECONDS": "1", **dict(options.set or ())}
     return [(f"start {site.size} nodes; {COUNT} custodians fetch shares; an application creates keys",
-             functools.partial(deploy, site, settings, options.call_ms, options.register_after)),
+             functools.partial(deploy, site, settings, options.call_ms, options.register_after,
+                               options.block_ms)),
             *((action.text, functools.partial(take_step, site, action)) for action in actions)]
 
 

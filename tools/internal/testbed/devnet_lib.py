@@ -12,12 +12,14 @@ import pathlib
 import shutil
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from typing import Any
 
 import devnet_custody
 import devnet_safe
+import devnet_sequencer
 from attestation_lib import image_of, measured_pcrs
 from devnet_base import (SERVERS, Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
@@ -149,6 +151,7 @@ class Devnet:
                       "direct": options.direct, "settings": dict(options.set or ()),
                       "has_wires": options.nodes > 1 if options.wires is None else options.wires,
                       "call_ms": options.call_ms, "register_after_s": options.register_after,
+                      "block_ms": getattr(options, "block_ms", devnet_sequencer.BLOCK_MS),
                       "nodes": [], "past": [], "processes": []}
         devnet_custody.write_owner_key(self.dir)
         shutil.rmtree(self.dir / devnet_custody.HOMES, ignore_errors=True)  # Their chain is gone.
@@ -185,8 +188,16 @@ class Devnet:
     def start_chain(self) -> None:
         say("starting the chain")
         self.state["rpc_url"] = "http://" + self.start_server(
-            "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID)],
-            "Listening on ")
+            "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID),
+                      *devnet_sequencer.ANVIL_OPTIONS], "Listening on ")
+
+    def start_blocks(self) -> None:
+        self.start_process("sequencer", [sys.executable, devnet_sequencer.__file__,
+                                         self.state["rpc_url"], str(self.state["block_ms"])])
+
+    def stop_blocks(self) -> None:
+        """Transactions stay pending until start_blocks."""
+        stop([p for p in self.state["processes"] if p["name"] == "sequencer"])
 
     def deploy(self, has_generations: bool, has_safe: bool = False) -> None:
         say("deploying the contracts")
@@ -194,7 +205,8 @@ class Devnet:
         self.state["nova_app_registry"], self.state["verifier"] = self.make("deploy-dev")
         self.deploy_kms(has_generations, has_safe)
         # Until here a block for each transaction: forge looks for receipts only every 7 seconds.
-        self.chain.rpc("evm_setIntervalMining", 1)
+        self.chain.rpc("evm_setAutomine", False)
+        self.start_blocks()
 
     def make(self, target: str, **variables: str) -> list[str]:
         """Runs a target of contracts/Makefile, and returns the addresses that it has deployed."""

@@ -33,6 +33,7 @@ import devnet_show  # noqa: E402
 from devnet_base import ROOT, Failure, Process, is_running, last_line, program, reap, say  # noqa: E402
 from devnet_chain import APP_STATUS, KMS_APP_ID, SAMPLE_APP_ID  # noqa: E402
 from devnet_lib import Devnet  # noqa: E402
+from devnet_sequencer import BLOCK_MS  # noqa: E402
 from devnet_ways import Platform  # noqa: E402
 
 Options = argparse.Namespace
@@ -160,6 +161,8 @@ def add_way(parser: argparse.ArgumentParser) -> None:
                         help="where the programs were built (build)")
     parser.add_argument("--call-ms", type=int, default=750, metavar="N",
                         help="how long an eth_call takes for a node on the platform (750)")
+    parser.add_argument("--block-ms", type=int, default=BLOCK_MS, metavar="N",
+                        help="the chain's block interval (%(default)s)")
     parser.add_argument("--register-after", type=float, default=2, metavar="SECONDS",
                         help="how long after its start the platform registers an instance (2)")
 

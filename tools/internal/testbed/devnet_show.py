@@ -114,7 +114,8 @@ def drill(net: Devnet) -> list[str]:
 
 def places(net: Devnet) -> dict[str, str]:
     """Where each process can be found."""
-    where = {"anvil": net.state["rpc_url"]}
+    where = {"anvil": net.state["rpc_url"],
+             "sequencer": "a block every %s ms" % net.state.get("block_ms")}
     if not net.state["direct"]:
         where["caddy"] = "https://*.devnet.test/ at %s" % net.state["caddy"]
         where["proxy"] = "http://%s, which knows these names" % net.state["proxy"]

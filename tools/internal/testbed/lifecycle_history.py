@@ -17,6 +17,7 @@ import lifecycle_rotation as rotation
 import lifecycle_stranded as stranded
 import lifecycle_upgrade as upgrade
 import lifecycle_upkeep as upkeep
+from devnet_sequencer import BLOCK_MS
 from lifecycle_site import Site, eventually
 
 
@@ -54,11 +55,12 @@ OPERATOR = [name for name, action in ACTIONS.items() if action.weight == 0]
 APPLICATION = {name: action.weight for name, action in ACTIONS.items() if action.weight > 0}
 
 
-def deploy(site: Site, settings: dict[str, str], call_ms: int = 0, register_after_s: float = 0) -> None:
+def deploy(site: Site, settings: dict[str, str], call_ms: int = 0, register_after_s: float = 0,
+           block_ms: int = BLOCK_MS) -> None:
     """Starts a cluster whose custodians have their shares, with an application and a first backup."""
     site.net.up(argparse.Namespace(
         nodes=0, start=False, wires=False, direct=False, generations=True, build=site.build,
-        set=settings.items(), call_ms=call_ms, register_after=register_after_s))
+        set=settings.items(), call_ms=call_ms, register_after=register_after_s, block_ms=block_ms))
     custodians.write_list(site, site.version)
     custodians.anchor(site, "add", site.version)
     site.await_health(None, site.start(1))

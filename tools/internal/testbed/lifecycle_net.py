@@ -11,6 +11,7 @@ from devnet_lib import START_S, Devnet
 from devnet_ways import Direct, Node, start_odyn, start_wire
 
 SETTINGS = {"KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1", "HASH_CONFIRMATIONS": "1",
+            "CONFIRMATION_SECONDS": "0",
             "DATA_SYNC_INTERVAL_SECONDS": "2", "START_WAIT_SECONDS": "4", "NODE_WORKERS": "1",
             "REGISTRY_CACHE_TTL_SECONDS": "20", "RATE_LIMIT_PER_MINUTE": "0"}
 

@@ -578,18 +578,20 @@ static void test_collect_blocked_by_a_new_incarnation(void **state) {
 static struct level_row {
     const char *name;
     uint64_t heads[3]; /* Of the others, beyond our own. */
+    uint64_t age_ms;   /* Of our head. */
     int64_t clocks[3]; /* Of the others, beyond our own. */
     bool want;
     const char *text;
 } level_rows[] = {
-    { "all_level", { 0, 0, 0 }, { 0, 0, 0 }, true, "" },
-    { "heads_at_the_limit", { 10, 10, 10 }, { 0, 0, 0 }, true, "" },
-    { "heads_past_it", { 11, 11, 0 }, { 0, 0, 0 }, false, "newest block" },
-    { "one_liar_about_heads", { 1000000, 0, 0 }, { 0, 0, 0 }, true, "" },
-    { "clocks_at_the_limit", { 0, 0, 0 }, { 5000, -5000, 5000 }, true, "" },
-    { "clocks_past_it", { 0, 0, 0 }, { 5001, 5001, 0 }, false, "clock" },
-    { "clocks_behind", { 0, 0, 0 }, { -5001, -5001, 0 }, false, "clock" },
-    { "one_liar_about_clocks", { 0, 0, 0 }, { 0, 600000, 0 }, true, "" },
+    { "all_level", { 0, 0, 0 }, 0, { 0, 0, 0 }, true, "" },
+    { "heads_at_the_limit", { 1000, 1000, 1000 }, 10000, { 0, 0, 0 }, true, "" },
+    { "heads_past_it", { 1, 1, 0 }, 10001, { 0, 0, 0 }, false, "newest block by more than 10 s" },
+    { "chain_has_halted", { 0, 0, 0 }, 500000, { 0, 0, 0 }, true, "" },
+    { "one_liar_about_heads", { 1000000, 0, 0 }, 10001, { 0, 0, 0 }, true, "" },
+    { "clocks_at_the_limit", { 0, 0, 0 }, 0, { 5000, -5000, 5000 }, true, "" },
+    { "clocks_past_it", { 0, 0, 0 }, 0, { 5001, 5001, 0 }, false, "clock" },
+    { "clocks_behind", { 0, 0, 0 }, 0, { -5001, -5001, 0 }, false, "clock" },
+    { "one_liar_about_clocks", { 0, 0, 0 }, 0, { 0, 600000, 0 }, true, "" },
 };
 
 static void test_level(void **state) {
@@ -598,15 +600,15 @@ static void test_level(void **state) {
     cluster_open(&c, 4);
     compares = true;
     struct node *n = &c.nodes[0];
-    replica_set_head(n->replica, 500);
-    replica_set_head(n->replica, 400); /* A head does not go back. */
+    replica_set_head(n->replica, 500, world.mono_ms - row->age_ms);
+    replica_set_head(n->replica, 400, world.mono_ms); /* A head does not go back. */
     static struct pull pull;
     for (size_t i = 0; i < 3; i++) {
-        replica_set_head(c.nodes[i + 1].replica, 500 + row->heads[i]);
+        replica_set_head(c.nodes[i + 1].replica, 500 + row->heads[i], world.mono_ms);
         struct replica_todo todo = node_next(n);
         size_t to = (size_t)todo.wallet.bytes[0] - 1;
         pull_send(&pull, n, &c.nodes[to], todo.ticket);
-        replica_set_head(c.nodes[to].replica, 500 + row->heads[to - 1]);
+        replica_set_head(c.nodes[to].replica, 500 + row->heads[to - 1], world.mono_ms);
         c.nodes[to].clock_ms = row->clocks[to - 1];
         assert_true(pull_serve(&pull, true));
         pull_deliver(&pull, 0);

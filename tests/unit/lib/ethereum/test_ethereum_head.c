@@ -7,12 +7,12 @@
 #define WALL_S 1700000000ULL
 #define STALL_MS 30000
 #define SKEW_MS 5000
-#define REORG_COUNT 64
+#define REORG_S 20
 
 static struct status why;
 
 static struct head_anchor anchor_of(void) {
-    return (struct head_anchor){ .cfg = { STALL_MS, SKEW_MS, REORG_COUNT } };
+    return (struct head_anchor){ .cfg = { STALL_MS, SKEW_MS, REORG_S * 1000 } };
 }
 
 /* A head whose hash is its number and fork. */
@@ -172,13 +172,13 @@ static void test_reorganization(void **state) {
     /* Another block of this height, and lower ones, as deep as is allowed. */
     assert_true(take_ok(&a, head_at(1000, WALL_S + 10, 1), right(11000)) == MONO_MS + 10000);
     assert_true(take_ok(&a, head_at(998, WALL_S + 6, 1), right(11000)) == MONO_MS + 6000);
-    assert_true(take_ok(&a, head_at(1000 - REORG_COUNT, WALL_S + 4, 1), right(11000)) ==
-                MONO_MS + 4000);
-    take_bad(&a, head_at(1000 - REORG_COUNT - 1, WALL_S + 4, 1), right(11000), E_MALFORMED,
-             "the head went back from block 1000 to 935, must be at most 64 blocks");
-    take_bad(&a, head_at(0, WALL_S + 11, 1), right(11000), E_MALFORMED, "the head went back");
-    /* Not by way of small steps either. */
-    take_bad(&a, head_at(930, WALL_S + 4, 1), right(11000), E_MALFORMED, "the head went back");
+    assert_true(take_ok(&a, head_at(900, WALL_S + 10 - REORG_S, 1), right(11000)) ==
+                MONO_MS + 10000 - REORG_S * 1000);
+    /* The limit counts from the highest head, so small steps do not pass it. */
+    take_bad(&a, head_at(899, WALL_S + 9 - REORG_S, 1), right(11000), E_MALFORMED,
+             "the head went back from block 1000 to 899, must be at most 20 s older");
+    take_bad(&a, head_at(990, WALL_S + 9 - REORG_S, 1), right(11000), E_MALFORMED,
+             "the head went back");
     assert_true(take_ok(&a, head_at(1001, WALL_S + 12, 0), right(12000)) == MONO_MS + 12000);
 }
 
@@ -210,7 +210,7 @@ static void test_clock_zero(void **state) {
     assert_true(take_ok(&a, head_at(10, WALL_S, 0), instant(500, WALL_S * 1000)) == 500);
     take_bad(&a, head_at(9, WALL_S - 2, 1), instant(600, WALL_S * 1000), E_UNAVAILABLE,
              "older than this machine's start");
-    take_bad(&a, head_at(8, WALL_S - 31, 1), instant(700, WALL_S * 1000), E_UNAVAILABLE,
+    take_bad(&a, head_at(11, WALL_S - 31, 1), instant(700, WALL_S * 1000), E_UNAVAILABLE,
              "the head has stalled");
 }
 

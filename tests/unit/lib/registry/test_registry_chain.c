@@ -192,10 +192,11 @@ static void test_head_back(void **state) {
     lookup_ok(7, &facts);
     fake->head.number = 900;
     fake->head.hash[31] = 1;
+    fake->head.timestamp_unix_s -= 200;
     pass(CHAIN_HEAD_REUSE_MS);
     lookup_bad(7, E_MALFORMED, "the head went back from block 1000 to 900");
     fake->head.number = 1001;
-    fake->head.timestamp_unix_s += 60;
+    fake->head.timestamp_unix_s = WALL_S + 60;
     lookup_bad(7, E_MALFORMED, "block 1001 is dated in the future");
 }
 
@@ -310,14 +311,14 @@ static void test_secret_hash(void **state) {
     (void)state;
     struct chain_secret_hash hash;
     memset(fake->hash, 0x5a, sizeof(fake->hash));
-    fake->hash_since_block = 998;
+    fake->hash_since_block = 997;
     assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
     assert_int_equal(hash.latest[0], 0x5a);
-    assert_int_equal(hash.confirmed[0], 0); /* At 997. */
-    assert_true(fake->block_min == 997 && fake->block_max == 1000);
+    assert_int_equal(hash.confirmed[0], 0); /* At 996. */
+    assert_true(fake->block_min == 996 && fake->block_max == 1000);
     assert_true(hash.head.number == 1000 && hash.head.timestamp_unix_s == WALL_S);
     assert_true(hash.as_of_mono_ms == mono_ms);
-    fake_mine(fake, 0);
+    fake_mine(fake, 2);
     assert_ok(
         SYNC(chain_read_secret_hash(chain, &hash, &why))); /* Without waiting for a new head. */
     assert_int_equal(hash.confirmed[0], 0x5a);
@@ -342,10 +343,10 @@ static void test_owner(void **state) {
 static void test_short_chain(void **state) {
     (void)state;
     struct chain_secret_hash hash;
-    fake->head.number = 2;
-    assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);
-    assert_says("the chain has 2 blocks, confirmation needs 3");
     fake->head.number = 3;
+    assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);
+    assert_says("first read at block 3, and is confirmed 3 blocks and 6 s later");
+    fake->head.number = 4;
     fake->head.hash[0] = 1;
     assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
 }
@@ -368,11 +369,11 @@ static void test_read_instance(void **state) {
     assert_ok(SYNC(chain_read_instance(chain, &wallet, &facts, &is_confirmed, &why)));
     assert_false(facts.found || is_confirmed);
     struct fake_instance *instance = add(7, FAKE_KMS_APP);
-    instance->facts.registered_unix_s = fake_time_of(fake, 2);
+    instance->facts.registered_unix_s = fake_time_of(fake, 3);
     assert_ok(SYNC(chain_read_instance(chain, &wallet, &facts, &is_confirmed, &why)));
     assert_true(facts.found && !is_confirmed);
     assert_true(facts.as_of_mono_ms == mono_ms);
-    instance->facts.registered_unix_s = fake_time_of(fake, 3);
+    instance->facts.registered_unix_s = fake_time_of(fake, 4);
     instance->facts.tee_pubkey[0] = 9;
     assert_ok(SYNC(chain_read_instance(chain, &wallet, &facts, &is_confirmed, &why)));
     assert_true(facts.found && is_confirmed);
@@ -382,6 +383,11 @@ static void test_read_instance(void **state) {
     assert_false(facts.found || is_confirmed);
 }
 
+static void advance(uint64_t span_s) {
+    fake_mine(fake, span_s);
+    pass(span_s * 1000);
+}
+
 /* Where the state of older blocks cannot be had, what was read before tells. */
 static void test_secret_hash_without_the_past(void **state) {
     (void)state;
@@ -389,23 +395,68 @@ static void test_secret_hash_without_the_past(void **state) {
     memset(fake->hash, 0x5a, sizeof(fake->hash));
     fake->state_blocks = 1;
     assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);
-    assert_says("the hash was first read at block 1000, and is confirmed 3 blocks later");
-    fake_mine(fake, 0);
-    fake_mine(fake, 0);
+    assert_says("the hash was first read at block 1000, and is confirmed 3 blocks and 6 s later");
+    advance(7); /* Enough time, but too few blocks. */
+    advance(0);
     assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);
-    fake_mine(fake, 0);
+    advance(0);
     assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
     assert_int_equal(hash.confirmed[0], 0x5a);
     memset(fake->hash, 0x6b, sizeof(fake->hash));
-    fake_mine(fake, 0);
-    assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
-    assert_int_equal(hash.latest[0], 0x6b);
-    assert_int_equal(hash.confirmed[0], 0x5a); /* Until the other one has stood as long. */
-    for (size_t i = 0; i < 3; i++) {
-        fake_mine(fake, 0);
+    for (size_t i = 0; i < 7; i++) { /* Enough blocks, but too little time. */
+        advance(1);
+        assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
+        assert_int_equal(hash.latest[0], 0x6b);
+        assert_int_equal(hash.confirmed[0], 0x5a);
     }
+    advance(1);
     assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
     assert_int_equal(hash.confirmed[0], 0x6b);
+}
+
+/* A hash and a registration of one block, read by a node that has just started. */
+static struct depth_row {
+    const char *name;
+    uint64_t blocks_per_s;
+    uint32_t confirmation_count;
+    uint32_t confirmation_s;
+    uint64_t hash_depth; /* From this depth on, the hash is confirmed. */
+    uint64_t instance_depth;
+} depth_rows[] = {
+    { "slow_blocks", 0, 3, 6, 4, 4 },
+    { "slow_blocks_count_only", 0, 3, 0, 3, 3 },
+    /* The head is the last block of its second, so 6 s have surely passed from depth 35 on. */
+    { "fast_blocks", 5, 3, 6, 35, 35 },
+    { "fast_blocks_count_only", 5, 3, 0, 3, 5 },
+    { "fast_blocks_count_decides", 5, 52, 6, 52, 55 },
+    { "fast_blocks_one_confirmation", 5, 1, 0, 1, 5 },
+};
+
+static void test_depth(void **state) {
+    const struct depth_row *row = *state;
+    const struct wallet wallet = fake_wallet(7);
+    assert_int_equal(setup(NULL), 0);
+    struct registry_chain_cfg cfg = cfg_of(fake->server->url);
+    cfg.confirmation_count = row->confirmation_count;
+    cfg.confirmation_s = row->confirmation_s;
+    fake->blocks_per_s = row->blocks_per_s;
+    fake->head.number = 1004;
+    memset(fake->hash, 0x5a, sizeof(fake->hash));
+    struct fake_instance *instance = add(7, FAKE_KMS_APP);
+    for (uint64_t depth = 0; depth <= row->instance_depth; depth++) {
+        struct chain_secret_hash hash;
+        struct auth_facts facts = { 0 };
+        bool is_confirmed = false;
+        chain_close(&chain);
+        assert_ok(chain_init(&chain, &cfg, &why));
+        fake->hash_since_block = fake->head.number - depth;
+        instance->facts.registered_unix_s = fake_time_of(fake, depth);
+        assert_ok(SYNC(chain_read_secret_hash(chain, &hash, &why)));
+        assert_int_equal(hash.confirmed[0] != 0, depth >= row->hash_depth);
+        assert_ok(SYNC(chain_read_instance(chain, &wallet, &facts, &is_confirmed, &why)));
+        assert_int_equal(is_confirmed, depth >= row->instance_depth);
+    }
+    assert_int_equal(teardown(NULL), 0);
 }
 
 /* ---- Configuration and URLs ---- */
@@ -434,7 +485,7 @@ static void test_cfg(void **state) {
 }
 
 int main(void) {
-    static struct CMUnitTest tests[72] = {
+    static struct CMUnitTest tests[78] = {
         CHAIN_TEST(test_lookup),
         CHAIN_TEST(test_statuses),
         CHAIN_TEST(test_lying_records),
@@ -456,6 +507,7 @@ int main(void) {
     };
     size_t count = 17;
     TEST_ADD_ROWS(tests, count, test_lie, lie_rows);
+    TEST_ADD_ROWS(tests, count, test_depth, depth_rows);
     ASSERT(count <= TEST_ROWS(tests));
     return _cmocka_run_group_tests("registry_chain", tests, count, NULL, NULL);
 }

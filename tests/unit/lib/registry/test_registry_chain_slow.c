@@ -120,7 +120,7 @@ static void test_a_slow_answer_is_not_fresh(void **state) {
     const uint64_t asked_ms = mono_ms;
     assert_ok(read_callers());
     assert_int_equal(questions[0].facts.as_of_mono_ms, asked_ms);
-    assert_int_equal(registry->rest_ms, fake->call_count * CHAIN_BUSY_MS_MAX * CHAIN_REST_FACTOR);
+    assert_int_equal(registry->rest_ms, fake->call_count * CHAIN_BUSY_MS_MAX);
 }
 
 int main(void) {

@@ -177,17 +177,13 @@ static struct receipt_row {
       RECEIPT(HASH_1, "\"0x3e6\"", "\"0x1\""),
       E_OK,
       "",
-      { .is_mined = true, .is_success = true, .block_number = 998, .confirmation_count = 2 } },
-    { "failure",
-      RECEIPT(HASH_1, "\"0x3e8\"", "\"0x0\""),
-      E_OK,
-      "",
-      { .is_mined = true, .block_number = 1000 } },
+      { .is_mined = true, .is_success = true } },
+    { "failure", RECEIPT(HASH_1, "\"0x3e8\"", "\"0x0\""), E_OK, "", { .is_mined = true } },
     { "above_head",
       RECEIPT(HASH_1, "\"0x3e9\"", "\"0x1\""),
       E_OK,
       "",
-      { .is_mined = true, .is_success = true, .block_number = 1001 } },
+      { .is_mined = true, .is_success = true } },
     { "other_hash",
       RECEIPT(HASH_0, "\"0x1\"", "\"0x1\""),
       E_MALFORMED,
@@ -220,8 +216,6 @@ static void test_receipt(void **state) {
     assert_err_equal(chain_tx_receipt(chain, hash, &got, &why), row->want);
     assert_int_equal(got.is_mined, row->receipt.is_mined);
     assert_int_equal(got.is_success, row->receipt.is_success);
-    assert_int_equal(got.block_number, row->receipt.block_number);
-    assert_int_equal(got.confirmation_count, row->receipt.confirmation_count);
     if (row->want != E_OK) {
         assert_says(row->words);
     }

@@ -274,7 +274,7 @@ static struct refusal {
 } refusals[] = {
     { "nobody", nobody, STATUS_PERMISSION_DENIED, "wallet is not registered" },
     { "removed_a_moment_ago", removed, STATUS_PERMISSION_DENIED, "instance is STOPPED" },
-    { "not_confirmed_yet", new_one, STATUS_FAILED_PRECONDITION, "less than 3 blocks ago" },
+    { "not_confirmed_yet", new_one, STATUS_FAILED_PRECONDITION, "less than 3 blocks or 0 s ago" },
     { "an_app", an_app, STATUS_PERMISSION_DENIED, "another app than the KMS" },
     { "not_verified", not_verified, STATUS_PERMISSION_DENIED, "not zk-verified" },
     { "deprecated", deprecated, STATUS_PERMISSION_DENIED, "version is DEPRECATED" },

@@ -197,6 +197,24 @@ static void test_defaults(void **state) {
     assert_string_equal(config_address_text(&config.http_listen, text), "0.0.0.0:8000");
 }
 
+static void test_confirmation_time(void **state) {
+    (void)state;
+    struct {
+        const char *pairs[5];
+        uint32_t want_s;
+    } rows[] = {
+        { { NULL }, CHAIN_CONFIRMATION_S },
+        { { "HASH_CONFIRMATIONS", "30" }, 60 },
+        { { "HASH_CONFIRMATIONS", "30", "CONFIRMATION_SECONDS", "0" }, 0 },
+    };
+    for (size_t i = 0; i < TEST_ROWS(rows); i++) {
+        struct node_config config = { 0 };
+        char errors[CONFIG_ERRORS_BYTES];
+        assert_ok(config_load(&config, 0, get_pair, rows[i].pairs, errors));
+        assert_int_equal(config_chain(&config, NULL).confirmation_s, rows[i].want_s);
+    }
+}
+
 static void test_store_fits_memory(void **state) {
     (void)state;
     const uint64_t mib = 1 << 20;
@@ -458,11 +476,12 @@ static void test_secret_is_never_printed(void **state) {
 #endif
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(value_rows) + 13];
+    struct CMUnitTest tests[TEST_ROWS(value_rows) + 14];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_value, value_rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_all_wrong_at_once);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_defaults);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_confirmation_time);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_store_fits_memory);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_address_text);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_proxy);

@@ -193,6 +193,21 @@ static void test_underpriced_pays_more(void **state) {
     assert_true(world_state.signed_tx[1].max_fee_per_gas_wei > 2100);
 }
 
+static void test_base_fee_outgrows_it(void **state) {
+    (void)state;
+    send_ok();
+    world_state.state.pending_nonce = 6;
+    world_state.state.base_fee_wei = 2100;
+    assert_int_equal(check(), BOOTSTRAP_TX_PENDING);
+    world_state.state.base_fee_wei = 2101;
+    assert_int_equal(check(), BOOTSTRAP_TX_UNKNOWN);
+    action.is_resend = true;
+    send_ok();
+    assert_int_equal(world_state.signed_tx[1].nonce, 5);
+    assert_int_equal(world_state.signed_tx[1].max_fee_per_gas_wei, 2 * 2101 + 100);
+    assert_int_equal(check(), BOOTSTRAP_TX_PENDING);
+}
+
 /* A used nonce, a reset hash, another wallet, another secret: another transaction. */
 static void test_changed_inputs_make_a_new_transaction(void **state) {
     (void)state;
@@ -279,6 +294,7 @@ int main(void) {
         cmocka_unit_test_setup(test_resend_is_the_same, setup),
         cmocka_unit_test_setup(test_after_an_error_the_same, setup),
         cmocka_unit_test_setup(test_fee_is_raised, setup),
+        cmocka_unit_test_setup(test_base_fee_outgrows_it, setup),
         cmocka_unit_test_setup(test_underpriced_pays_more, setup),
         cmocka_unit_test_setup(test_changed_inputs_make_a_new_transaction, setup),
         cmocka_unit_test_setup(test_funds, setup),

@@ -14,7 +14,7 @@
 #include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
 
-/* A block is produced every two seconds, and one server may have it before the other. */
+/* One server may have a block before the other. */
 #define AGAIN_S 1u
 
 /* ---- The servers ---- */
