@@ -24,11 +24,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [tests, release, address, thread, fuzz, checks, analysis, upgrades]
+        stage: [tests, release, address, thread, fuzz, checks, analysis, upgrades, mbedtls-4]
         full:
           - ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
         exclude:
           - stage: upgrades
+            full: false
+          - stage: mbedtls-4
             full: false
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.full && 180 || 60 }}
@@ -49,6 +51,13 @@ jobs:
         with:
           fetch-depth: 0 # Older releases are built from the history.
           persist-credentials: false
+      - if: matrix.stage == 'mbedtls-4'
+        run: apt-get install -y --no-install-recommends bzip2 curl
+      - if: matrix.stage == 'mbedtls-4'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run ${{ matrix.full && '--full' || '' }} ${{ matrix.stage }}
       - if: failure()
         uses: actions/upload-artifact@v6
