@@ -104,7 +104,7 @@ static void fill_hashes(struct world *w, struct machine *m, uint64_t block,
     event->result.hashes = (struct bootstrap_hashes){ .confirmed = confirmed.hash,
                                                       .latest = latest.hash,
                                                       .as_of_mono_ms = as_of_ms(w, m, block) };
-    replica_set_head(m->replica, block, event->result.hashes.as_of_mono_ms);
+    replica_set_head(m->replica, block, block * BLOCK_MS);
 }
 
 /* The machines of the members that this node sees, but itself. */

@@ -772,7 +772,7 @@ void   novakms__v1__vote_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[12] =
+static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[13] =
 {
   {
     "incarnation",
@@ -918,6 +918,18 @@ static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "head_unix_ms",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, head_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   5,   /* field[5] = clock_step_ms */
@@ -925,6 +937,7 @@ static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   11,   /* field[11] = generation_hash */
   10,   /* field[10] = generations_contract */
   2,   /* field[2] = head_block */
+  12,   /* field[12] = head_unix_ms */
   8,   /* field[8] = hold */
   4,   /* field[4] = in_service */
   0,   /* field[0] = incarnation */
@@ -937,7 +950,7 @@ static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 20, 10 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
 {
@@ -947,7 +960,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   "Novakms__V1__PeerState",
   "novakms.v1",
   sizeof(Novakms__V1__PeerState),
-  12,
+  13,
   novakms__v1__peer_state__field_descriptors,
   novakms__v1__peer_state__field_indices_by_name,
   2,  novakms__v1__peer_state__number_ranges,

@@ -134,10 +134,14 @@ struct  Novakms__V1__PeerState
    * another branch. If it is empty, the sender's latest response to GetRotation counts.
    */
   ProtobufCBinaryData generation_hash;
+  /*
+   * The timestamp of head_block, in milliseconds. If it is 0, unix_ms counts instead.
+   */
+  uint64_t head_unix_ms;
 };
 #define NOVAKMS__V1__PEER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__peer_state__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL}, {0,NULL} }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0 }
 
 
 /*

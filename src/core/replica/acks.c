@@ -78,7 +78,7 @@ static struct poll ask_around(const struct replica *r, uint64_t now_ms) {
         }
         poll.heard_count++;
         if (m->peer.said.head_block > r->head_block &&
-            m->peer.said.head_ms > r->head_as_of_ms + r->cfg.head_lag_ms_max) {
+            m->peer.said.head_unix_ms > r->head_unix_ms + r->cfg.head_lag_ms_max) {
             poll.behind_count++;
         }
         if (llabs((long long)m->peer.said.clock_ahead_ms) > r->cfg.clock_skew_ms) {

@@ -88,7 +88,7 @@ struct replica {
     struct start start;
     uint64_t voter_due_ms; /* From this time on it serves even if it is not a voter yet. */
     uint64_t head_block;
-    uint64_t head_as_of_ms;
+    uint64_t head_unix_ms;
     struct hold holds[HOLD_COUNT_MAX]; /* Oldest first. */
     size_t hold_count;
     enum source source;

@@ -91,10 +91,10 @@ void replica_note_former_data(struct replica *r, bool was_away) {
     r->was_away = was_away;
 }
 
-void replica_set_head(struct replica *r, uint64_t head_block, uint64_t as_of_ms) {
+void replica_set_head(struct replica *r, uint64_t head_block, uint64_t head_unix_ms) {
     if (head_block > r->head_block) {
         r->head_block = head_block;
-        r->head_as_of_ms = as_of_ms;
+        r->head_unix_ms = head_unix_ms;
     }
 }
 
@@ -106,6 +106,7 @@ void replica_restart(struct replica *r, const struct replica_now *now) {
 void replica_own_state(const struct replica *r, const struct store *s,
                        const struct replica_now *now, struct replica_state *out) {
     *out = (struct replica_state){ .head_block = r->head_block,
+                                   .head_unix_ms = r->head_unix_ms,
                                    .unix_ms = now->unix_ms,
                                    .in_service = r->in_service,
                                    .kms_generations = r->cfg.kms_generations,

@@ -57,8 +57,8 @@ struct replica_cfg {
     /* How long a starting node waits for a read quorum; at most REPLICA_START_WAIT_MS_MAX. */
     uint32_t start_wait_ms;
     uint32_t clock_skew_ms;
-    uint32_t
-        head_lag_ms_max; /* A node whose head lags further behind most members does not serve. */
+    /* A node does not serve if its head's timestamp is further behind those of most members. */
+    uint32_t head_lag_ms_max;
     /* The version vector drops entries of this age: tombstone_retention_ms plus the clock skew. 0:
      * never. */
     uint64_t compact_after_ms;
@@ -141,9 +141,8 @@ void replica_note_giver(struct replica *r, const struct replica_state *giver,
 /* Call it before the secret is sent to another member, which may use it as soon as its hash is on
  * chain. Only the first call has an effect. */
 void replica_note_shared(struct replica *r, const struct replica_now *now);
-/* Sets the newest block that this node has seen, and its date on the monotonic clock. Ignores a lower
- * block. */
-void replica_set_head(struct replica *r, uint64_t head_block, uint64_t as_of_ms);
+/* Sets the newest block that this node has seen, and its timestamp. Ignores a lower block. */
+void replica_set_head(struct replica *r, uint64_t head_block, uint64_t head_unix_ms);
 
 /* ---- After a recovery (docs/operators/recovery.md) ---- */
 
@@ -185,6 +184,7 @@ struct replica_state {
     uint8_t incarnation[STORE_WRITER_BYTES];
     uint8_t secret_hash[REPLICA_HASH_BYTES]; /* All zero: none. */
     uint64_t head_block;
+    uint64_t head_unix_ms; /* That block's timestamp; 0: not reported. */
     uint64_t unix_ms;
     /* In a page: the sender has fully pulled all members that it waits for since this time. */
     uint64_t pulled_unix_ms;

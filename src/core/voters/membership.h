@@ -18,7 +18,7 @@ struct said {
     uint64_t ms;      /* When it arrived; 0: never. */
     uint64_t unix_ms; /* The peer's clock at that time. */
     uint64_t head_block;
-    uint64_t head_ms; /* When it first reported that block. Messages carry no block timestamp. */
+    uint64_t head_unix_ms; /* That block's timestamp. */
     int64_t clock_ahead_ms;
     bool in_service;
     uint64_t answered_ms; /* When the peer last responded, with a page or an error; 0: never. */

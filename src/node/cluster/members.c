@@ -253,7 +253,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     if (members->unread_count > 0) {
         replica_note_unread(shared->replica);
     }
-    replica_set_head(shared->replica, members->head_block, members->as_of_mono_ms);
+    replica_set_head(shared->replica, members->head_block, members->as_of_unix_ms);
     service_kv_unlock(shared->kv, true);
     if (rc.err != E_OK) {
         LOG_LIMITED(ERROR, "replication.members", "count=%zu err=%s", listing.count,

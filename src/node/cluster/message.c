@@ -55,6 +55,7 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
         memcpy(out->secret_hash, in->master_secret_hash.data, REPLICA_HASH_BYTES);
     }
     out->head_block = in->head_block;
+    out->head_unix_ms = in->head_unix_ms;
     out->unix_ms = in->unix_ms;
     out->in_service = in->in_service;
     out->start_wait_ms = in->start_wait_ms;
@@ -322,6 +323,7 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
         made->message.master_secret_hash = bytes_of(made->copy.secret_hash, REPLICA_HASH_BYTES);
     }
     made->message.head_block = state->head_block;
+    made->message.head_unix_ms = state->head_unix_ms;
     made->message.unix_ms = state->unix_ms;
     made->message.in_service = state->in_service;
     made->message.start_wait_ms = state->start_wait_ms;

@@ -575,23 +575,29 @@ static void test_collect_blocked_by_a_new_incarnation(void **state) {
 
 /* ---- Heads and clocks ---- */
 
+#define NOT_TOLD UINT64_MAX
+
 static struct level_row {
     const char *name;
     uint64_t heads[3]; /* Of the others, beyond our own. */
-    uint64_t age_ms;   /* Of our head. */
+    /* The ages of our head's timestamp and of theirs. NOT_TOLD: they run an older release. */
+    uint64_t ages_ms[2];
     int64_t clocks[3]; /* Of the others, beyond our own. */
     bool want;
     const char *text;
 } level_rows[] = {
-    { "all_level", { 0, 0, 0 }, 0, { 0, 0, 0 }, true, "" },
-    { "heads_at_the_limit", { 1000, 1000, 1000 }, 10000, { 0, 0, 0 }, true, "" },
-    { "heads_past_it", { 1, 1, 0 }, 10001, { 0, 0, 0 }, false, "newest block by more than 10 s" },
-    { "chain_has_halted", { 0, 0, 0 }, 500000, { 0, 0, 0 }, true, "" },
-    { "one_liar_about_heads", { 1000000, 0, 0 }, 10001, { 0, 0, 0 }, true, "" },
-    { "clocks_at_the_limit", { 0, 0, 0 }, 0, { 5000, -5000, 5000 }, true, "" },
-    { "clocks_past_it", { 0, 0, 0 }, 0, { 5001, 5001, 0 }, false, "clock" },
-    { "clocks_behind", { 0, 0, 0 }, 0, { -5001, -5001, 0 }, false, "clock" },
-    { "one_liar_about_clocks", { 0, 0, 0 }, 0, { 0, 600000, 0 }, true, "" },
+    { "all_level", { 0, 0, 0 }, { 0, 0 }, { 0, 0, 0 }, true, "" },
+    { "heads_at_the_limit", { 1000, 1000, 1000 }, { 10000, 0 }, { 0, 0, 0 }, true, "" },
+    { "heads_past_it", { 1, 1, 0 }, { 10001, 0 }, { 0, 0, 0 }, false, "block by more than 10 s" },
+    { "every_feed_is_late", { 5, 5, 5 }, { 501000, 500000 }, { 0, 0, 0 }, true, "" },
+    { "chain_has_halted", { 0, 0, 0 }, { 500000, NOT_TOLD }, { 0, 0, 0 }, true, "" },
+    { "level_with_older_nodes", { 5, 5, 5 }, { 10000, NOT_TOLD }, { 0, 0, 0 }, true, "" },
+    { "behind_older_nodes", { 5, 5, 5 }, { 10001, NOT_TOLD }, { 0, 0, 0 }, false, "newest block" },
+    { "one_liar_about_heads", { 1000000, 0, 0 }, { 10001, 0 }, { 0, 0, 0 }, true, "" },
+    { "clocks_at_the_limit", { 0, 0, 0 }, { 0, 0 }, { 5000, -5000, 5000 }, true, "" },
+    { "clocks_past_it", { 0, 0, 0 }, { 0, 0 }, { 5001, 5001, 0 }, false, "clock" },
+    { "clocks_behind", { 0, 0, 0 }, { 0, 0 }, { -5001, -5001, 0 }, false, "clock" },
+    { "one_liar_about_clocks", { 0, 0, 0 }, { 0, 0 }, { 0, 600000, 0 }, true, "" },
 };
 
 static void test_level(void **state) {
@@ -600,15 +606,17 @@ static void test_level(void **state) {
     cluster_open(&c, 4);
     compares = true;
     struct node *n = &c.nodes[0];
-    replica_set_head(n->replica, 500, world.mono_ms - row->age_ms);
-    replica_set_head(n->replica, 400, world.mono_ms); /* A head does not go back. */
+    const uint64_t unix_ms = now_of(n).unix_ms;
+    const uint64_t theirs_unix_ms = row->ages_ms[1] == NOT_TOLD ? 0 : unix_ms - row->ages_ms[1];
+    replica_set_head(n->replica, 500, unix_ms - row->ages_ms[0]);
+    replica_set_head(n->replica, 400, unix_ms); /* A head does not go back. */
     static struct pull pull;
     for (size_t i = 0; i < 3; i++) {
-        replica_set_head(c.nodes[i + 1].replica, 500 + row->heads[i], world.mono_ms);
+        replica_set_head(c.nodes[i + 1].replica, 500 + row->heads[i], theirs_unix_ms);
         struct replica_todo todo = node_next(n);
         size_t to = (size_t)todo.wallet.bytes[0] - 1;
         pull_send(&pull, n, &c.nodes[to], todo.ticket);
-        replica_set_head(c.nodes[to].replica, 500 + row->heads[to - 1], world.mono_ms);
+        replica_set_head(c.nodes[to].replica, 500 + row->heads[to - 1], theirs_unix_ms);
         c.nodes[to].clock_ms = row->clocks[to - 1];
         assert_true(pull_serve(&pull, true));
         pull_deliver(&pull, 0);

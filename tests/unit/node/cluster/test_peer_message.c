@@ -395,6 +395,7 @@ static void test_voter_set_travels(void **state) {
     add_voter_set();
     p.state.hold = bytes(ids[0], REPLICA_HOLD_BYTES);
     p.state.pulled_unix_ms = 99;
+    p.state.head_unix_ms = 77000;
     assert_true(peer_state_in(&p.state, &first, &why));
     assert_int_equal(first.voter_set.number, 7);
     assert_int_equal(first.voter_set.count, 2);
@@ -403,6 +404,7 @@ static void test_voter_set_travels(void **state) {
     assert_memory_equal(first.hold, ids[0], REPLICA_HOLD_BYTES);
     assert_ok(peer_state_out(&first, &p.arena, &out));
     assert_int_equal(out->pulled_unix_ms, 99);
+    assert_int_equal(out->head_unix_ms, 77000);
     assert_true(peer_state_in(out, &second, &why));
     assert_memory_equal(&first, &second, sizeof(first));
 }
