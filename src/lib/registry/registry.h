@@ -100,8 +100,8 @@ struct registry {
     const struct registry_ops *ops;
     uint64_t kms_app_id; /* The app whose instances are peers; fixed for the source's life. */
     uint32_t refresh_ms; /* How often results in use should be read again. */
-    /* Set by each read: how long callers that can wait should pause, to spare the upstream
-     * server. */
+    /* Set by each read: the time that its calls took together. Callers that can wait pause for at
+     * least that long, to spare the upstream server. */
     uint32_t rest_ms;
 };
 

@@ -315,7 +315,7 @@ static void test_lookups_of_unknown_wallets_use_their_budget(void **state) {
     wait_for_members_read(1);
     uint32_t before = heard.count;
     (void)pthread_mutex_lock(&fake.lock);
-    fake.base.rest_ms = 2 * 60000;
+    fake.base.rest_ms = 40000; /* Less than the burst of a minute, but it counts three times. */
     (void)pthread_mutex_unlock(&fake.lock);
     assert_ok(ask(1, REGISTRY_UNKNOWN)); /* Ahead of time, once. */
     wait_for_answers(before + 1);
