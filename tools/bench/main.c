@@ -23,6 +23,7 @@ static const char usage[] =
     "                    signers, soak, bulk, remote, writes; may be repeated\n"
     "  --loads PATTERN   of the calls only those like Get_50x16 or '*_1x1' (default: all)\n"
     "  --against PATH    another nova-kms, which takes turns with it in calls, grpc, handshakes\n"
+    "  --tls12           clients offer TLS 1.2 instead of 1.3, for a node built on Debian 12\n"
     "  --clients N       that come back at once, 2 to 16000 (default 10000)\n"
     "  --connections N   clients of soak, remote and writes, 1 to 512 (default 64)\n"
     "  --bytes N         what bulk sends over bare TLS (default 67108864)\n"
@@ -97,6 +98,7 @@ enum option_id {
     OPT_ONLY,
     OPT_LOADS,
     OPT_AGAINST,
+    OPT_TLS12,
     OPT_CLIENTS,
     OPT_CONNECTIONS,
     OPT_BYTES,
@@ -120,6 +122,7 @@ static const struct option options[] = {
     { "only", required_argument, NULL, OPT_ONLY },
     { "loads", required_argument, NULL, OPT_LOADS },
     { "against", required_argument, NULL, OPT_AGAINST },
+    { "tls12", no_argument, NULL, OPT_TLS12 },
     { "clients", required_argument, NULL, OPT_CLIENTS },
     { "connections", required_argument, NULL, OPT_CONNECTIONS },
     { "bytes", required_argument, NULL, OPT_BYTES },
@@ -155,6 +158,9 @@ static RC parse_option(enum option_id id, const char *value, struct bench_cfg *c
         return OK;
     case OPT_AGAINST:
         cfg->other_path = value;
+        return OK;
+    case OPT_TLS12:
+        tls_setup_offer_tls12();
         return OK;
     case OPT_CLIENTS:
         return parse_number(value, 2, 16000, &cfg->clients);

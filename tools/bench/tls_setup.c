@@ -21,6 +21,24 @@ static const int suites[] = {
     0,
 };
 
+static bool offers_tls12;
+
+void tls_setup_offer_tls12(void) {
+    offers_tls12 = true;
+}
+
+/* A client that offers two versions is open to CVE-2026-115490. mbedTLS 2 has only TLS 1.2. */
+static void offer_one_version(mbedtls_ssl_config *conf) {
+#if MBEDTLS_VERSION_NUMBER >= 0x03000000
+    const mbedtls_ssl_protocol_version version =
+        offers_tls12 ? MBEDTLS_SSL_VERSION_TLS1_2 : MBEDTLS_SSL_VERSION_TLS1_3;
+    mbedtls_ssl_conf_min_tls_version(conf, version);
+    mbedtls_ssl_conf_max_tls_version(conf, version);
+#else
+    (void)conf;
+#endif
+}
+
 static void set_curves(mbedtls_ssl_config *conf) {
 #if MBEDTLS_VERSION_NUMBER >= 0x03000000
     static const uint16_t groups[] = { MBEDTLS_SSL_IANA_TLS_GROUP_X25519,
@@ -63,6 +81,9 @@ RC tls_setup_init(struct tls_setup *t, int endpoint, const struct identity_signe
     mbedtls_ssl_conf_authmode(&t->conf, MBEDTLS_SSL_VERIFY_NONE);
     mbedtls_ssl_conf_ciphersuites(&t->conf, suites);
     set_curves(&t->conf);
+    if (endpoint == MBEDTLS_SSL_IS_CLIENT) {
+        offer_one_version(&t->conf);
+    }
     ENSURE(alpn == NULL || mbedtls_ssl_conf_alpn_protocols(&t->conf, alpn) == 0, INVALID);
     ENSURE(mbedtls_ssl_conf_own_cert(&t->conf, identity_credential_crt(t->credential),
                                      identity_credential_key(t->credential)) == 0,

@@ -19,6 +19,9 @@ struct tls_setup {
 RC tls_setup_init(struct tls_setup *t, int endpoint, const struct identity_signer *signer,
                   const char **alpn);
 void tls_setup_close(struct tls_setup *t);
+/* Makes the clients that are set up later offer TLS 1.2 instead of 1.3. Call it before any thread
+ * starts. */
+void tls_setup_offer_tls12(void);
 /* Gives a wallet that nobody knows. */
 RC tls_setup_new_wallet(struct identity_keyfile *out);
 /* Writes key and certificate into one file, for servers of other makes. */
