@@ -4,6 +4,7 @@ after TLS 1.3 was refused. With mbedTLS 2, which lacks TLS 1.3, only libcurl has
 import contextlib
 import functools
 import io
+import os
 import socket
 import ssl
 import subprocess
@@ -114,6 +115,19 @@ def test_a_node_without_tls13_is_offered_tls12(tls13: None, node: Node, is_carri
     assert tap.offers == BOTH * server.certificates
 
 
+@pytest.mark.skipif("NOVA_HOST_NODE" not in os.environ, reason="tools/release/build-and-test runs it")
+def test_a_node_with_the_distributions_mbedtls_serves(tls13: None, tmp_path: Path) -> None:
+    path = os.environ["NOVA_HOST_NODE"]
+    is_old = b"\nmbedtls 2." in subprocess.check_output([path, "--version"])
+    node = Node(tmp_path, start=False).start(path)
+    try:
+        with Tap(node.rpc) as tap:
+            assert_works(node, tap.address)
+    finally:
+        node.stop()
+    assert tap.offers == (BOTH if is_old else [[TLS13]])
+
+
 def test_the_second_connection_checks_the_wallet(tls13: None, node: Node) -> None:
     with ImpostorServer(Wallet().pem(), TLS12) as server, Tap(server.address) as tap:
         code, _, err = ctl(node, tap.address, "whoami")
@@ -158,7 +172,7 @@ def test_a_reverse_proxy_without_tls13_is_offered_tls12(node: Node, refuse: Refu
 def test_a_reverse_proxy_is_not_asked_twice(node: Node) -> None:
     with WebServer(node.http, lambda *_: None) as web, Tap(web.address) as tap:
         assert ctl(node, tap.url, "whoami")[0] != 0
-    assert tap.offers == [[TLS13 if has_tls13() else TLS12]] * len(web.heads)
+    assert web.heads and tap.offers == [[TLS13 if has_tls13() else TLS12]] * len(web.heads)
 
 
 # --- with libcurl ------------------------------------------------------------------------------------
