@@ -88,6 +88,7 @@ def test_many_callers_and_past_instances_cost_little():
     of calls; what the node asks of the chain's server does not depend on that."""
     done = subprocess.run(
         [ROOT / "tools/bench/registry", "--wallets", "40", "--apps", "2", "--past", "200",
+         "--call-ms", "250",
          "--set", "START_WAIT_SECONDS=5", "--settle", "2", "--seconds", "20", "--revocations", "1"],
         capture_output=True, text=True, timeout=500, check=False)
     assert done.returncode in (0, 1) and done.stdout, done.stderr
