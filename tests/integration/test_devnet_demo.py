@@ -8,9 +8,9 @@ from harness import BUILD, DEADLINE_S, ROOT
 
 
 def test_the_demo_shows_each_step_and_passes(tmp_path):
-    done = subprocess.run([str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD), "--call-ms", "200"],
-                          cwd=ROOT, env={**os.environ, "TMPDIR": str(tmp_path)}, capture_output=True,
-                          text=True, timeout=4 * DEADLINE_S, check=False)
+    command = [str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD), "--call-ms", "200"]
+    done = subprocess.run(command, cwd=ROOT, env={**os.environ, "TMPDIR": str(tmp_path)},
+                          capture_output=True, text=True, timeout=4 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     steps = ("all nodes derive the same key", "killing node-2", "takes the place of node-2",
              "stopping the instance that it was on the chain",
