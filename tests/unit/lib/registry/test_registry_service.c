@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "registry/service.h"
+#include "registry/service_state.h"
 #include "test.h"
 
 #define HOUR_MS 3600000u
@@ -317,8 +318,11 @@ static void test_lookups_of_unknown_wallets_use_their_budget(void **state) {
     (void)pthread_mutex_lock(&fake.lock);
     fake.base.rest_ms = 40000; /* Less than the burst of a minute, but it counts three times. */
     (void)pthread_mutex_unlock(&fake.lock);
+    const uint64_t began_ms = clock_mono_ms();
     assert_ok(ask(1, REGISTRY_UNKNOWN)); /* Ahead of time, once. */
     wait_for_answers(before + 1);
+    /* A caller could see this only by waiting for minutes. */
+    assert_true(service->paid_until_ms[REGISTRY_UNKNOWN] >= began_ms + 120000);
     assert_ok(ask(2, REGISTRY_UNKNOWN));
     assert_ok(ask(3, REGISTRY_REFRESH)); /* Is not kept waiting; and takes along who waits. */
     wait_for_answers(before + 3);
