@@ -254,7 +254,8 @@ def test_the_newest_version_of_the_library(node):
         conn.call("NodeService/GetStatus")
     with node.connect() as conn:
         newest = conn.tls.version()
-    has_tls13 = b"\nmbedtls 2." not in subprocess.check_output([harness.program("nova-kms"), "--version"])
+    versions = subprocess.check_output([harness.program("nova-kms"), "--version"])
+    has_tls13 = b"\nmbedtls 2." not in versions
     assert newest == ("TLSv1.3" if has_tls13 else "TLSv1.2")
 
 

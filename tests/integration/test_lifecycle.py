@@ -360,7 +360,8 @@ def test_help_and_version():
     first, *libraries = done.stdout.splitlines()
     assert done.returncode == 0 and re.fullmatch(r"nova-kms \d+\.\d+\.\d+ \(development\)", first)
     versions = dict(line.split() for line in libraries)
-    assert versions["mbedtls"][:4] in ("2.28", "3.6.", "4.1.") and {"glibc", "libcurl", "llhttp"} < set(versions)
+    assert versions["mbedtls"][:4] in ("2.28", "3.6.", "4.1.")
+    assert {"glibc", "libcurl", "llhttp"} < set(versions)
 
 
 @pytest.mark.parametrize("arguments", [
