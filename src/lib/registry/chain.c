@@ -308,7 +308,8 @@ static RC confirm_hash(struct chain *chain, const uint8_t *latest, struct status
     if (!chain->has_confirmed && err_class(rc.err) == ERR_RETRY) {
         status_set(
             why, STATUS_UNAVAILABLE,
-            "the hash was first read at block %llu, and is confirmed %u blocks and %u s later",
+            "no confirmed block's state is available; the hash was first read at block %llu, "
+            "and is confirmed %u blocks and %u s later",
             (unsigned long long)chain->hash_since.number, chain->cfg.confirmation_count,
             chain->cfg.confirmation_s);
         rc = chain_blame(chain, rc, why);

@@ -109,7 +109,8 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
     if (!seen->has_confirmed) {
         return FAIL(
             why, UNAVAILABLE,
-            "its entries were first read at block %llu, and are confirmed %u blocks and %u s later",
+            "no confirmed block's state is available; its entries were first read at block %llu, "
+            "and are confirmed %u blocks and %u s later",
             (unsigned long long)seen->since[seen->confirmed_count].number,
             chain->cfg.confirmation_count, chain->cfg.confirmation_s);
     }
