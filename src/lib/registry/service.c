@@ -23,6 +23,7 @@
 /* Beyond the burst, each budget gets one part in this of the time in calls. Anybody can present new
  * wallets, and the light client's upstream server must keep serving the refreshes. */
 #define LOOKUP_TIME_FACTOR 3u
+#define LOOKUP_COST_MS_MAX 120000u
 /* After a failure the next round comes after refresh_ms divided by this. */
 #define FAILED_DIVISOR 5
 
@@ -294,7 +295,8 @@ static void locked_pay(struct registry_service *service, enum registry_urgency u
     uint64_t *paid_until_ms = &service->paid_until_ms[urgency];
     uint64_t now_ms = clock_mono_ms();
     *paid_until_ms = *paid_until_ms > now_ms ? *paid_until_ms : now_ms;
-    *paid_until_ms += (uint64_t)LOOKUP_TIME_FACTOR * service->source->rest_ms;
+    const uint64_t cost_ms = (uint64_t)LOOKUP_TIME_FACTOR * service->source->rest_ms;
+    *paid_until_ms += cost_ms < LOOKUP_COST_MS_MAX ? cost_ms : LOOKUP_COST_MS_MAX;
 }
 
 /* Reads the queued wallets. A round also reads the member list and all wallets in use. */
