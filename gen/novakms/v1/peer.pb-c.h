@@ -135,7 +135,8 @@ struct  Novakms__V1__PeerState
    */
   ProtobufCBinaryData generation_hash;
   /*
-   * The timestamp of head_block, in milliseconds. If it is 0, unix_ms counts instead.
+   * The timestamp of head_block, in milliseconds. If it is 0, the unix_ms at which the block
+   * was first reported counts.
    */
   uint64_t head_unix_ms;
 };

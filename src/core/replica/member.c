@@ -67,9 +67,11 @@ void member_hear(struct member *m, const struct replica_state *state,
                  const struct replica_now *now) {
     m->peer.said.ms = now->mono_ms;
     m->peer.said.unix_ms = state->unix_ms;
-    m->peer.said.head_block = state->head_block;
-    /* Releases up to 0.3.0 do not report it. Their clock is no earlier, so the check stays as strict. */
-    m->peer.said.head_unix_ms = state->head_unix_ms != 0 ? state->head_unix_ms : state->unix_ms;
+    if (state->head_block != m->peer.said.head_block) {
+        m->peer.said.head_block = state->head_block;
+        /* Releases up to 0.3.0 report no timestamp. Their clock is no earlier than it. */
+        m->peer.said.head_unix_ms = state->head_unix_ms != 0 ? state->head_unix_ms : state->unix_ms;
+    }
     /* Both are below 2^63, unless the clock is so wrong that any result shows it. */
     m->peer.said.clock_ahead_ms =
         (int64_t)(state->unix_ms & INT64_MAX) - (int64_t)(now->unix_ms & INT64_MAX);

@@ -600,6 +600,28 @@ static struct level_row {
     { "one_liar_about_clocks", { 0, 0, 0 }, { 0, 0 }, { 0, 600000, 0 }, true, "" },
 };
 
+/* When all feeds stop, an older release's clock moves on, but its head gets no newer. */
+static void test_an_older_node_repeats_its_head(void **state) {
+    (void)state;
+    struct cluster c;
+    cluster_open(&c, 2);
+    compares = true;
+    struct node *n = &c.nodes[0];
+    replica_set_head(n->replica, 500, now_of(n).unix_ms);
+    replica_set_head(c.nodes[1].replica, 501, 0);
+    static struct pull pull;
+    for (size_t i = 0; i < 2; i++) {
+        pull_send(&pull, n, &c.nodes[1], node_next(n).ticket);
+        assert_true(pull_serve(&pull, true));
+        pull_deliver(&pull, 0);
+        struct replica_now now = now_of(n);
+        struct status why;
+        assert_true(replica_is_level(n->replica, &now, &why));
+        pass_ms(20000);
+    }
+    cluster_close(&c);
+}
+
 static void test_level(void **state) {
     const struct level_row *row = *state;
     struct cluster c;
@@ -681,6 +703,7 @@ int main(void) {
         cmocka_unit_test(test_collect),
         cmocka_unit_test(test_collect_blocked_by_a_new_incarnation),
         cmocka_unit_test(test_drained),
+        cmocka_unit_test(test_an_older_node_repeats_its_head),
     };
     struct CMUnitTest tests[TEST_ROWS(single) + TEST_ROWS(lost_rows) + TEST_ROWS(level_rows)];
     size_t count = TEST_ROWS(single);
