@@ -170,31 +170,27 @@ RC tls_config_server(struct tls_config **out, const struct tls_server_cfg *cfg) 
     return OK;
 }
 
-/* Creates a client or carrier that offers one version, with the other settings of `like`. */
-static RC copy_client(struct tls_config **out, const struct tls_config *like, bool offers_tls13,
+/* Completes a new client or carrier that offers one version, with the other settings of `like`. */
+static RC fill_client(struct tls_config *config, const struct tls_config *like, bool offers_tls13,
                       struct identity_credential *credential) {
-    *out = NULL;
-    AUTO(tls_config_close) struct tls_config *config = new_config(false, &like->verify);
-    ENSURE(config != NULL, NOMEM);
     config->is_carrier = like->is_carrier;
     config->alpn[0] = like->alpn[0];
     config->prover = like->prover;
     config->offers_tls13 = offers_tls13;
-    TRY(fill(config, credential, config->alpn));
-    *out = config;
-    config = NULL;
-    return OK;
+    return fill(config, credential, config->alpn);
 }
 
 static RC make_client(struct tls_config **out, const struct tls_client_cfg *cfg, bool is_carrier) {
-    const struct tls_config like = { .verify = cfg->verify,
-                                     .is_carrier = is_carrier,
+    const struct tls_config like = { .is_carrier = is_carrier,
                                      .alpn = { cfg->alpn },
                                      .prover = cfg->prover };
-    AUTO(tls_config_close) struct tls_config *config = NULL;
-    TRY(copy_client(&config, &like, HAS_TLS13, cfg->credential));
+    AUTO(tls_config_close) struct tls_config *config = new_config(false, &cfg->verify);
+    ENSURE(config != NULL, NOMEM);
+    TRY(fill_client(config, &like, HAS_TLS13, cfg->credential));
     if (config->offers_tls13 && !cfg->needs_tls13) {
-        TRY(copy_client(&config->fallback, &like, false, cfg->credential));
+        config->fallback = new_config(false, &cfg->verify);
+        ENSURE(config->fallback != NULL, NOMEM);
+        TRY(fill_client(config->fallback, &like, false, cfg->credential));
     }
     *out = config;
     config = NULL;
@@ -218,8 +214,13 @@ struct tls_config *tls_config_fallback(const struct tls_config *config) {
 }
 
 RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared) {
-    TRY(copy_client(out, shared, shared->offers_tls13, NULL));
-    (*out)->credential = identity_credential_ref(shared->credential);
+    *out = NULL;
+    AUTO(tls_config_close) struct tls_config *config = new_config(false, &shared->verify);
+    ENSURE(config != NULL, NOMEM);
+    TRY(fill_client(config, shared, shared->offers_tls13, NULL));
+    config->credential = identity_credential_ref(shared->credential);
+    *out = config;
+    config = NULL;
     return OK;
 }
 
