@@ -1,24 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Digests, what may be collected between two nodes, heads and clocks, and draining. */
-#include "replica_fixture.h"
-
-static void start(struct node *n) {
-    struct replica_todo todo = node_next(n);
-    if (todo.kind != REPLICA_IDLE) {
-        node_pull_failed(n, todo.ticket, "not now");
-    }
-    assert_true(is_in_service(n));
-}
-
-/* All in service. */
-static void cluster_open(struct cluster *c, size_t count) {
-    cluster_boot(c, count);
-    cluster_join(c, count);
-    for (size_t i = 0; i < count; i++) {
-        start(&c->nodes[i]);
-    }
-    pass_ms(6000);
-}
+/* Digests, what may be collected between two nodes, and draining. */
+#include "replica_serving.h"
 
 /* ---- Digests ---- */
 
@@ -573,88 +555,6 @@ static void test_collect_blocked_by_a_new_incarnation(void **state) {
     cluster_close(&c);
 }
 
-/* ---- Heads and clocks ---- */
-
-#define NOT_TOLD UINT64_MAX
-
-static struct level_row {
-    const char *name;
-    uint64_t heads[3]; /* Of the others, beyond our own. */
-    /* The ages of our head's timestamp and of theirs. NOT_TOLD: they run an older release. */
-    uint64_t ages_ms[2];
-    int64_t clocks[3]; /* Of the others, beyond our own. */
-    bool want;
-    const char *text;
-} level_rows[] = {
-    { "all_level", { 0, 0, 0 }, { 0, 0 }, { 0, 0, 0 }, true, "" },
-    { "heads_at_the_limit", { 1000, 1000, 1000 }, { 10000, 0 }, { 0, 0, 0 }, true, "" },
-    { "heads_past_it", { 1, 1, 0 }, { 10001, 0 }, { 0, 0, 0 }, false, "block by more than 10 s" },
-    { "every_feed_is_late", { 5, 5, 5 }, { 501000, 500000 }, { 0, 0, 0 }, true, "" },
-    { "chain_has_halted", { 0, 0, 0 }, { 500000, NOT_TOLD }, { 0, 0, 0 }, true, "" },
-    { "level_with_older_nodes", { 5, 5, 5 }, { 10000, NOT_TOLD }, { 0, 0, 0 }, true, "" },
-    { "behind_older_nodes", { 5, 5, 5 }, { 10001, NOT_TOLD }, { 0, 0, 0 }, false, "newest block" },
-    { "one_liar_about_heads", { 1000000, 0, 0 }, { 10001, 0 }, { 0, 0, 0 }, true, "" },
-    { "clocks_at_the_limit", { 0, 0, 0 }, { 0, 0 }, { 5000, -5000, 5000 }, true, "" },
-    { "clocks_past_it", { 0, 0, 0 }, { 0, 0 }, { 5001, 5001, 0 }, false, "clock" },
-    { "clocks_behind", { 0, 0, 0 }, { 0, 0 }, { -5001, -5001, 0 }, false, "clock" },
-    { "one_liar_about_clocks", { 0, 0, 0 }, { 0, 0 }, { 0, 600000, 0 }, true, "" },
-};
-
-/* When all feeds stop, an older release's clock moves on, but its head gets no newer. */
-static void test_an_older_node_repeats_its_head(void **state) {
-    (void)state;
-    struct cluster c;
-    cluster_open(&c, 2);
-    compares = true;
-    struct node *n = &c.nodes[0];
-    replica_set_head(n->replica, 500, now_of(n).unix_ms);
-    replica_set_head(c.nodes[1].replica, 501, 0);
-    static struct pull pull;
-    for (size_t i = 0; i < 2; i++) {
-        pull_send(&pull, n, &c.nodes[1], node_next(n).ticket);
-        assert_true(pull_serve(&pull, true));
-        pull_deliver(&pull, 0);
-        struct replica_now now = now_of(n);
-        struct status why;
-        assert_true(replica_is_level(n->replica, &now, &why));
-        pass_ms(20000);
-    }
-    cluster_close(&c);
-}
-
-static void test_level(void **state) {
-    const struct level_row *row = *state;
-    struct cluster c;
-    cluster_open(&c, 4);
-    compares = true;
-    struct node *n = &c.nodes[0];
-    const uint64_t unix_ms = now_of(n).unix_ms;
-    const uint64_t theirs_unix_ms = row->ages_ms[1] == NOT_TOLD ? 0 : unix_ms - row->ages_ms[1];
-    replica_set_head(n->replica, 500, unix_ms - row->ages_ms[0]);
-    replica_set_head(n->replica, 400, unix_ms); /* A head does not go back. */
-    static struct pull pull;
-    for (size_t i = 0; i < 3; i++) {
-        replica_set_head(c.nodes[i + 1].replica, 500 + row->heads[i], theirs_unix_ms);
-        struct replica_todo todo = node_next(n);
-        size_t to = (size_t)todo.wallet.bytes[0] - 1;
-        pull_send(&pull, n, &c.nodes[to], todo.ticket);
-        replica_set_head(c.nodes[to].replica, 500 + row->heads[to - 1], theirs_unix_ms);
-        c.nodes[to].clock_ms = row->clocks[to - 1];
-        assert_true(pull_serve(&pull, true));
-        pull_deliver(&pull, 0);
-    }
-    struct replica_now now = now_of(n);
-    struct status why;
-    assert_int_equal(replica_is_level(n->replica, &now, &why), row->want);
-    assert_non_null(strstr(why.text, row->text));
-    assert_int_equal(why.text[0] == '\0', row->want);
-    /* What was heard long ago says nothing. */
-    pass_ms(30001);
-    now = now_of(n);
-    assert_true(replica_is_level(n->replica, &now, &why));
-    cluster_close(&c);
-}
-
 /* ---- Draining ---- */
 
 static void test_drained(void **state) {
@@ -703,12 +603,10 @@ int main(void) {
         cmocka_unit_test(test_collect),
         cmocka_unit_test(test_collect_blocked_by_a_new_incarnation),
         cmocka_unit_test(test_drained),
-        cmocka_unit_test(test_an_older_node_repeats_its_head),
     };
-    struct CMUnitTest tests[TEST_ROWS(single) + TEST_ROWS(lost_rows) + TEST_ROWS(level_rows)];
+    struct CMUnitTest tests[TEST_ROWS(single) + TEST_ROWS(lost_rows)];
     size_t count = TEST_ROWS(single);
     memcpy(tests, single, sizeof(single));
     TEST_ADD_ROWS(tests, count, test_lost_record, lost_rows);
-    TEST_ADD_ROWS(tests, count, test_level, level_rows);
     return _cmocka_run_group_tests("replica_level", tests, count, NULL, NULL);
 }
