@@ -16,6 +16,7 @@
 #include <glob.h>
 #include <grp.h>
 #include <net/if.h>
+#include <pthread.h>
 #include <spawn.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -164,19 +165,27 @@ static void report_cb(int fd, uint16_t port) {
     globfree(&found);
 }
 
-/* user has the ids of the user and the group. Returns the process's id. */
-static pid_t start_node(const struct list *cmd, const struct list *env, const struct list *user) {
+static void *copy_log_cb(void *arg) {
+    (void)relay_copy(*(const int *)arg, STDOUT_FILENO);
+    return NULL;
+}
+
+/* user has the ids of the user and the group. Takes ownership of log_fd. Returns the process's id. */
+static pid_t start_node(const struct list *cmd, const struct list *env, const struct list *user,
+                        int log_fd) {
     const uid_t uid = (uid_t)strtoul(user->items[0], NULL, 10);
     const gid_t gid = (gid_t)strtoul(user->items[1], NULL, 10);
     const pid_t pid = fork();
     require(pid >= 0, "start", cmd->text);
     if (pid == 0) {
-        if (setgroups(0, NULL) == 0 && setgid(gid) == 0 && setuid(uid) == 0) {
+        if (dup2(log_fd, STDOUT_FILENO) >= 0 && setgroups(0, NULL) == 0 && setgid(gid) == 0 &&
+            setuid(uid) == 0) {
             (void)execve(cmd->text, cmd->items, env->items);
         }
         perror(cmd->text);
         _exit(127);
     }
+    (void)close(log_fd);
     return pid;
 }
 
@@ -205,7 +214,13 @@ int main(void) {
     require(relay_listen(AF_INET, PORT_HELIOS, relay_to_parent) &&
                 relay_listen(AF_INET, PORT_EGRESS, relay_to_parent),
             "listen on", "loopback");
-    const pid_t pid = start_node(&cmd, &env, &user);
+    /* The node drops a line rather than wait, and the serial console is slow. A pipe buffers them. */
+    static int log_fds[2];
+    pthread_t logger = 0;
+    require(pipe2(log_fds, O_CLOEXEC) == 0, "make a pipe for", cmd.text);
+    errno = pthread_create(&logger, NULL, copy_log_cb, &log_fds[0]);
+    require(errno == 0, "copy the log of", cmd.text);
+    const pid_t pid = start_node(&cmd, &env, &user, log_fds[1]);
     atomic_store(&node_pid, pid);
     require(
         relay_listen(AF_VSOCK, PORT_HTTP, relay_to_loopback) &&
@@ -214,7 +229,11 @@ int main(void) {
         "listen on", "vsock");
 
     int status = 0;
-    const char *name = wait(&status) == pid ? cmd.text : "odyn-sim";
+    const char *name = "odyn-sim";
+    if (wait(&status) == pid) {
+        name = cmd.text;
+        (void)pthread_join(logger, NULL); /* Its last lines say why it exited. */
+    }
     if (WIFSIGNALED(status)) {
         (void)fprintf(stderr, "init: %s was killed by signal %d\n", name, WTERMSIG(status));
     } else {

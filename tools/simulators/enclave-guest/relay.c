@@ -72,8 +72,9 @@ bool relay_copy(int from_fd, int to_fd) {
     char chunk[CHUNK_BYTES] = { 0 };
     ssize_t len = 0;
     while ((len = read(from_fd, chunk, sizeof(chunk))) > 0) {
-        /* No signal has a handler, so a blocking send is complete unless it fails. */
-        if (send(to_fd, chunk, (size_t)len, MSG_NOSIGNAL) != len) {
+        /* No signal has a handler, so a blocking write is complete unless it fails. SIGPIPE does not
+         * end the first process. */
+        if (write(to_fd, chunk, (size_t)len) != len) {
             return false;
         }
     }

@@ -21,5 +21,5 @@ bool relay_listen(int family, uint16_t port, relay_serve_fn *serve_cb);
 void relay_to_loopback(int fd, uint16_t port);
 void relay_to_parent(int fd, uint16_t port);
 
-/* Copies from a file or socket to a socket until the end of input. Returns false on an error. */
+/* Copies from one descriptor to another until the end of input. Returns false on an error. */
 bool relay_copy(int from_fd, int to_fd);
