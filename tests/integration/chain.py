@@ -289,6 +289,15 @@ class Chain:
         block = self.rpc("eth_getBlockByNumber", number, False)
         return int(block["number"], 16), int(block["timestamp"], 16)
 
+    def pass_seconds(self, seconds):
+        """Waits until the chain's time has advanced that far."""
+        until = self.block()[1] + seconds
+        eventually("the chain's time passes", lambda: self.block()[1] >= until, every_s=0.1)
+
+    def confirm_registrations(self):
+        """With the tests' settings that takes a block of a later second, which nodes must see too."""
+        self.pass_seconds(2)
+
     def reorganise(self, depth):
         """As many blocks and one more, without transactions, take the place of the last ones. What was
         in those is gone, from the pool too."""

@@ -460,6 +460,7 @@ def test_a_member_that_is_not_admitted(world: World) -> None:
     wallet, secret_hash = Wallet(), bytes.fromhex(world.chain.secret_hash()[2:])
     address = world.stack.enter_context(harness.held_address())
     world.chain.register(wallet.text, KMS_APP, "https://" + address)
+    world.chain.confirm_registrations()
     state = {"state": {"incarnation": b"\1" * 16, "master_secret_hash": secret_hash,
                        "unix_ms": int(time.time() * 1000)}}
     unsigned = {"wanted_hash": secret_hash, "nonce": bytes(32),

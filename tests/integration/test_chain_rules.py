@@ -3,7 +3,7 @@
 reason, and nobody else notices."""
 import chain as chains
 from chain import KMS_APP, SAMPLE_APP, await_refusal, await_served, derive
-from harness import PERMISSION_DENIED, UNAVAILABLE, Wallet, eventually, fails
+from harness import PERMISSION_DENIED, UNAVAILABLE, Wallet, fails
 
 
 def test_app_and_version_of_a_caller(chain, make_live_node):
@@ -89,8 +89,7 @@ def test_the_nodes_own_proof_and_version(chain, make_live_node):
         # A deprecated version goes on, a revoked one does not.
         said = len(node.output())
         chain.run(chain.apps, "deprecateVersion(uint256,uint256)", KMS_APP, 1)
-        deprecated_at = chain.block()[0]
-        eventually("the node has read of it", lambda: chain.block()[0] > deprecated_at + 3)
+        chain.pass_seconds(4)  # The node reads the registry meanwhile.
         assert derive(kms) == key and "node.unavailable" not in node.output()[said:]
         chain.run(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
         reason = node.await_reason("version is REVOKED")

@@ -36,6 +36,7 @@ def giver(chain: Any) -> Iterator[Any]:
 def new_member(chain: Any, respond: Callable[[Any, Any], Any] = lambda *_: None) -> Any:
     member = Hostile(chain, respond, lambda *_: None)
     member.hash = bytes.fromhex(chain.secret_hash()[2:])
+    chain.confirm_registrations()
     return member
 
 

@@ -224,8 +224,7 @@ def test_another_version_gets_no_pending_secret_and_blocks_a_rotation(cluster: C
     member = Wallet()
     chain.begin_enroll(2)
     chain.register(member.text, KMS_APP, "https://127.0.0.1:1", first.odyn.tee_pubkey(), version=2)
-    registered = chain.block()[0]
-    eventually("it is confirmed", lambda: chain.block()[0] > registered + 2, every_s=0.2)
+    chain.confirm_registrations()
     with first.connect_known(member) as conn:
         assert fetch(conn, None, entry.parent_hash).sealed
         with fails(PERMISSION_DENIED, "only to members of this node's version"):
