@@ -697,9 +697,6 @@ class Cluster:
                     **own, "DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "8", **env}))
             for node in self.nodes:
                 node.await_ready()
-                # A healthy node serves derived keys, but may still lack a member's data.
-                node.eventually("it serves data",
-                                lambda: "\nnova_kms_recovery_data_held 0\n" in node.metrics())
         except BaseException:
             self.close()
             raise

@@ -29,13 +29,17 @@ static bool has_given_all(const struct peer *p,
 
 /* Returns true if this node provably has every write that was acknowledged with QUORUM. */
 static bool has_enough(const struct replica *r) {
+    if (r->count == 0) {
+        /* A node without any data got the secret from a member, which its list may not show yet. */
+        return !hold_is_due(r);
+    }
     bool is_newcomer = false;
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
         is_newcomer = is_newcomer || (is_complete(m) && m->has_admitted);
     }
     const struct voters_question q = { .holds = has_given_all, .arg = r, .is_read = true };
-    return is_newcomer || r->is_founder || r->count == 0 ||
+    return is_newcomer || r->is_founder ||
            (voters_have_quorum(r->voters, &q) &&
             (!voters_count_listed(r->voters) ||
              complete_count(r) >= membership_read_count(&r->membership)));

@@ -52,8 +52,9 @@ static void test_the_only_listed_node_awaits_the_owner(void **state) {
     open_founder(2, 0);
     c.listed[0] = NULL;
     node_list(&c.nodes[1], c.listed, 2);
-    assert_false(is_in_service(&c.nodes[1]) && !is_held(1));
     live(~OLD, 1000);
+    assert_false(is_in_service(&c.nodes[1])); /* Its list may only be stale. */
+    wait_out_start(~OLD);
     assert_true(is_in_service(&c.nodes[1]));
     assert_true(is_held(1));
     assert_true(replica_end_hold(c.nodes[1].replica, &by_owner));
@@ -166,7 +167,7 @@ static void test_a_waiting_node_keeps_its_vector_whole(void **state) {
     open_founder(2, 0);
     c.listed[0] = NULL;
     node_list(&c.nodes[1], c.listed, 2);
-    live(~OLD, 1000);
+    wait_out_start(~OLD);
     for (unsigned i = 0; i < 4; i++) {
         pass_ms(RETENTION_MS + SKEW_MS);
         (void)node_collect(&c.nodes[1]);
