@@ -197,15 +197,6 @@ static bool would_give(struct world *w, struct machine *other, const struct mach
     return chain_find(w, &head, &m->wallet) >= 0 && chain_find(w, &confirmed, &m->wallet) >= 0;
 }
 
-/* Before anybody can get the secret from here. One of the first release neither says nor hears it. */
-static void take_hold(struct machine *m, const struct bootstrap_hash *wanted,
-                      const struct replica_state *giver) {
-    static const uint8_t none[REPLICA_HOLD_BYTES];
-    if (!m->is_old && memcmp(giver->hold, none, sizeof(none)) != 0) {
-        replica_set_hold(m->replica, wanted->bytes, giver->hold);
-    }
-}
-
 /* Asks one after the other; a wrong secret costs time only. Returns why it failed. */
 static const char *fetch_any(struct world *w, struct machine *m,
                              const struct bootstrap_hash *wanted, uint32_t machines) {
@@ -226,8 +217,10 @@ static const char *fetch_any(struct world *w, struct machine *m,
         struct replica_state giver;
         replica_giver_state(other->replica, other->store, wanted->bytes, &now, &giver);
         const struct replica_now here = node_now(w, m);
-        replica_note_giver(m->replica, &giver, &here);
-        take_hold(m, wanted, &giver);
+        if (m->is_old) { /* Release 7fb4dd1 knows no hold. */
+            memset(giver.hold, 0, sizeof(giver.hold));
+        }
+        replica_note_giver(m->replica, wanted->bytes, &giver, &here);
         m->pending_secret = find_secret(w, wanted);
         return NULL;
     }

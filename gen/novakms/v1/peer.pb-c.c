@@ -967,7 +967,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   (ProtobufCMessageInit) novakms__v1__peer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[10] =
 {
   {
     "number",
@@ -1077,10 +1077,23 @@ static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[9]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lineage",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Council, lineage),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__council__field_indices_by_name[] = {
   5,   /* field[5] = accepted */
   2,   /* field[2] = changed */
+  9,   /* field[9] = lineage */
   7,   /* field[7] = mixed */
   6,   /* field[6] = next */
   0,   /* field[0] = number */
@@ -1092,7 +1105,7 @@ static const unsigned novakms__v1__council__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__council__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__council__descriptor =
 {
@@ -1102,7 +1115,7 @@ const ProtobufCMessageDescriptor novakms__v1__council__descriptor =
   "Novakms__V1__Council",
   "novakms.v1",
   sizeof(Novakms__V1__Council),
-  9,
+  10,
   novakms__v1__council__field_descriptors,
   novakms__v1__council__field_indices_by_name,
   1,  novakms__v1__council__number_ranges,

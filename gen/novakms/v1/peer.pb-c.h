@@ -191,10 +191,15 @@ struct  Novakms__V1__Council
    * promise it.
    */
   ProtobufCBinaryData wanted;
+  /*
+   * Random, and new whenever a set is founded instead of decided, except at the cluster's birth.
+   * Approvals count only in their lineage. Of two values for the same set, the greater counts.
+   */
+  uint64_t lineage;
 };
 #define NOVAKMS__V1__COUNCIL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__council__descriptor) \
-    , 0, {0,NULL}, {0,NULL}, 0, 0, 0, {0,NULL}, 0, {0,NULL} }
+    , 0, {0,NULL}, {0,NULL}, 0, 0, 0, {0,NULL}, 0, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__KnownEntry

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides what a node adopts: a generation of the master secret, or the end of a wait for data. The
- * caller names the source and collects the evidence, and acts only on this module's verdict.
+/* Decides what a node adopts: a generation of the master secret, the end of a wait for data, or what a
+ * secret vouches for. The caller names the source and collects the evidence, and acts only on this module's
+ * verdict.
  *
  * Pure and without state: any thread may call these functions. */
 #pragma once

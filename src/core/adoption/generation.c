@@ -12,7 +12,13 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
     if (offer->is_from_other_branch) {
         return ADOPTION_REFUSE;
     }
-    if (offer->place == ADOPTION_PLACE_BRANCH && source != ADOPTION_FROM_CUSTODIANS) {
+    /* With approval on a node never leaves its branch: it would bring along an attacker's records and voters. */
+    if (offer->place == ADOPTION_PLACE_BRANCH &&
+        (source != ADOPTION_FROM_CUSTODIANS || offer->requires_approval)) {
+        return ADOPTION_REFUSE;
+    }
+    if (offer->place == ADOPTION_PLACE_OLDER && offer->requires_approval &&
+        source != ADOPTION_FROM_CUSTODIANS && source != ADOPTION_FROM_ADMITTED_MEMBER) {
         return ADOPTION_REFUSE;
     }
     if (offer->lacks_pin && offer->place != ADOPTION_PLACE_OLDER) {

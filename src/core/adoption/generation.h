@@ -27,6 +27,7 @@ struct adoption_generation {
     bool is_ready;     /* One crash cannot lose it. */
     bool lacks_pin;    /* The build pins a generation that is not in the offered lineage. */
     bool is_from_other_branch; /* The member that offers it uses another branch. */
+    bool requires_approval;    /* The build does. */
 };
 
 enum adoption_verdict {

@@ -1,3 +1,3 @@
 nova_module(approval
   SOURCES approval.c roll.c
-  MODULES crypto base)
+  MODULES adoption replica crypto base)

@@ -44,8 +44,28 @@ bool approval_is_record(uint64_t app_id, struct span key) {
     return app_id == AUTH_APP_ID_CLUSTER && span_has_prefix(key, SPAN_LIT(APPROVAL_RECORD_PREFIX));
 }
 
-uint64_t approval_era(uint64_t voter_set_number) {
-    return voter_set_number >> ERA_SHIFT;
+uint64_t approval_era(const struct voter_set *set) {
+    return (set->number >> ERA_SHIFT) ^ set->lineage;
+}
+
+bool approval_may_decide(const struct adoption_standing *standing, const struct voter_set *set,
+                         struct status *why) {
+    /* Without a voter set, whoever controls the registry chooses the quorum. */
+    if (set->number == 0) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "the cluster has no voter set yet; every listed instance must serve, or be "
+                   "stopped on chain");
+        return false;
+    }
+    /* A rotation voids approvals, and a withdrawal under a retired generation would reach no later one. */
+    if (!standing->has_authority) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "this node cannot tell that generation %" PRIu32
+                   " is the newest: KMSGenerations "
+                   "has a later entry, or cannot be read; see `novakmsctl rotate --status`",
+                   standing->generation);
+    }
+    return standing->has_authority;
 }
 
 /* ---- Counting ---- */
@@ -216,22 +236,4 @@ bool approval_may_give(const struct approval_ledger *ledger, const struct approv
     }
     why->reason = REASON_APPROVAL_REQUIRED;
     return false;
-}
-
-const uint8_t *approval_newest_secret(const struct generation_list *chain,
-                                      const uint8_t root[static GENERATION_HASH_BYTES]) {
-    const uint8_t *descendants[GENERATION_MAX + 1] = { root };
-    size_t count = 1;
-    for (size_t i = 0; i < chain->count && i < GENERATION_MAX; i++) {
-        bool descends = false;
-        for (size_t k = 0; k < count && !descends; k++) {
-            descends = is_equal(chain->at[i].parent_hash, descendants[k], GENERATION_HASH_BYTES);
-        }
-        /* The contract refuses a repeated hash, but does not know the root's. Such an entry would make a
-         * retired secret the newest. */
-        if (descends && !is_equal(chain->at[i].hash, root, GENERATION_HASH_BYTES)) {
-            descendants[count++] = chain->at[i].hash;
-        }
-    }
-    return descendants[count - 1];
 }

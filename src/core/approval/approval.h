@@ -7,16 +7,18 @@
  * do not matter. These rules apply:
  *  - An approval names the withdrawals of the same custodian and measurement that existed when it was
  *    requested. Any other withdrawal voids it. A delayed or replayed approval therefore never undoes a withdrawal.
- *  - An approval names the *era* of the voter set. A new era begins when a majority of the voters is lost, because
- *    a withdrawal may have been lost with them.
+ *  - An approval names the *era* of the voter set, which includes its random lineage. A new era begins with every
+ *    set that is founded, because a withdrawal may have been lost with the former voters.
+ *  - Decisions are made and used only under a generation that has authority.
  *  - A node counts only the custodians on its own list, each once, against its own threshold.
  *  - A secret goes to verified code with the giver's own measurement. Other code needs an approval, and gets only
  *    the secret under which it was approved. */
 #pragma once
 
+#include "adoption/authority.h"
 #include "base/bytes.h"
 #include "base/status.h"
-#include "crypto/generation.h"
+#include "voters/voter_set.h"
 
 #define APPROVAL_MEASUREMENT_BYTES 32
 #define APPROVAL_KEY_BYTES 32
@@ -49,8 +51,12 @@ RC approval_decision_read(struct reader *in, struct approval_decision *out);
 /* Returns true for such a record. Backups leave it out, and a restore ignores it. */
 bool approval_is_record(uint64_t app_id, struct span key);
 
-/* Returns the era of the voter set with that number. */
-uint64_t approval_era(uint64_t voter_set_number);
+/* Returns the era of the voter set; 0 for the first of a cluster. */
+uint64_t approval_era(const struct voter_set *set);
+/* Returns true if a node that serves data may record and use decisions. Otherwise *why is UNAVAILABLE. Each use also
+ * needs a read quorum, and each decision a write quorum. */
+bool approval_may_decide(const struct adoption_standing *standing, const struct voter_set *set,
+                         struct status *why);
 
 /* All decisions that a node has, and how it counts them. */
 struct approval_ledger {
@@ -108,9 +114,3 @@ struct approval_request {
  * requester is waiting for. */
 bool approval_may_give(const struct approval_ledger *ledger, const struct approval_request *request,
                        struct status *why);
-
-/* Returns the hash of the chain's last entry that descends from the root, or the root if there is none. Borrowed
- * from the arguments. A joiner trusts only a member that has supplied this secret, because older generations may
- * have leaked. */
-const uint8_t *approval_newest_secret(const struct generation_list *chain,
-                                      const uint8_t root[static GENERATION_HASH_BYTES]);

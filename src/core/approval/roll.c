@@ -1,18 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A bounded table of admitted members (roll.h). */
+/* Bounded tables of admitted members and of gifts (roll.h). */
 #include "approval/roll.h"
 
 #include "base/bytes.h"
 
-static bool is_under(const struct approval_admission *admission, const uint8_t *root) {
-    return root == NULL || span_equal((struct span){ admission->root, GENERATION_HASH_BYTES },
-                                      (struct span){ root, GENERATION_HASH_BYTES });
+/* ---- Admissions ---- */
+
+struct approval_scope approval_scope_of(const struct adoption_standing *standing) {
+    struct approval_scope scope = { .generation = standing->generation };
+    memcpy(scope.root, standing->root, sizeof(scope.root));
+    return scope;
+}
+
+static bool is_in(const struct approval_admission *admission, const struct approval_scope *scope) {
+    return scope == NULL || (admission->scope.generation == scope->generation &&
+                             generation_hash_equal(admission->scope.root, scope->root));
 }
 
 bool approval_roll_has(struct approval_roll *roll, const struct wallet *wallet,
-                       const uint8_t *root) {
+                       const struct approval_scope *scope) {
     for (size_t i = 0; i < roll->count; i++) {
-        if (wallet_equal(&roll->at[i].wallet, wallet) && is_under(&roll->at[i], root)) {
+        if (wallet_equal(&roll->at[i].wallet, wallet) && is_in(&roll->at[i], scope)) {
             roll->at[i].used_turn = ++roll->turn;
             return true;
         }
@@ -29,25 +37,23 @@ static size_t least_recently_used(const struct approval_roll *roll) {
 }
 
 bool approval_roll_add(struct approval_roll *roll, const struct wallet *wallet,
-                       const uint8_t root[static GENERATION_HASH_BYTES]) {
-    if (approval_roll_has(roll, wallet, root)) {
+                       const struct approval_scope *scope) {
+    if (approval_roll_has(roll, wallet, scope)) {
         return false;
     }
     size_t idx = roll->count < APPROVAL_ROLL_COUNT_MAX ? roll->count++ : least_recently_used(roll);
-    roll->at[idx].wallet = *wallet;
-    roll->at[idx].used_turn = ++roll->turn;
-    memcpy(roll->at[idx].root, root, GENERATION_HASH_BYTES);
+    roll->at[idx] = (struct approval_admission){ *wallet, *scope, ++roll->turn };
     return true;
 }
 
-/* Returns the admission under the root that was used last before that turn, or NULL. */
-static const struct approval_admission *used_before(const struct approval_roll *roll,
-                                                    const uint8_t *root, uint64_t turn) {
+/* Returns the admission in the scope that was used last before that turn, or NULL. */
+static const struct approval_admission *
+used_before(const struct approval_roll *roll, const struct approval_scope *scope, uint64_t turn) {
     const struct approval_admission *last = NULL;
     for (size_t i = 0; i < roll->count; i++) {
         const struct approval_admission *at = &roll->at[i];
         if (at->used_turn < turn && (last == NULL || at->used_turn > last->used_turn) &&
-            is_under(at, root)) {
+            is_in(at, scope)) {
             last = at;
         }
     }
@@ -55,29 +61,38 @@ static const struct approval_admission *used_before(const struct approval_roll *
 }
 
 size_t approval_roll_list(const struct approval_roll *roll,
-                          const uint8_t root[static GENERATION_HASH_BYTES], struct wallet *out,
-                          size_t count_max) {
+                          const struct adoption_standing *standing,
+                          const uint8_t hash[static GENERATION_HASH_BYTES],
+                          struct wallet out[static REPLICA_MEMBER_COUNT_MAX]) {
+    const struct approval_scope scope = approval_scope_of(standing);
     size_t count = 0;
-    const struct approval_admission *at = used_before(roll, root, UINT64_MAX);
-    while (at != NULL && count < count_max) {
+    if (!generation_hash_equal(hash, standing->newest)) {
+        return 0;
+    }
+    const struct approval_admission *at = used_before(roll, &scope, UINT64_MAX);
+    while (at != NULL && count < REPLICA_MEMBER_COUNT_MAX) {
         out[count++] = at->wallet;
-        at = used_before(roll, root, at->used_turn);
+        at = used_before(roll, &scope, at->used_turn);
     }
     return count;
 }
 
-void approval_roll_keep(struct approval_roll *roll,
-                        const uint8_t root[static GENERATION_HASH_BYTES], const struct wallet *kept,
-                        size_t kept_count) {
-    size_t count = 0;
-    for (size_t i = 0; i < roll->count; i++) {
-        bool is_kept = !is_under(&roll->at[i], root);
-        for (size_t k = 0; k < kept_count && !is_kept; k++) {
-            is_kept = wallet_equal(&kept[k], &roll->at[i].wallet);
-        }
-        if (is_kept) {
-            roll->at[count++] = roll->at[i];
+/* ---- Gifts ---- */
+
+void approval_roll_note_gift(struct approval_roll *roll, const struct approval_gift *gift) {
+    roll->gifts[roll->gift_count++ % APPROVAL_GIFT_COUNT_MAX] = *gift;
+}
+
+bool approval_roll_take_gift(struct approval_roll *roll, const struct adoption_standing *standing,
+                             struct approval_gift *out) {
+    for (size_t i = 0; i < APPROVAL_GIFT_COUNT_MAX; i++) {
+        struct approval_gift *gift = &roll->gifts[i];
+        if (gift->count > 0 && generation_hash_equal(gift->root, standing->root) &&
+            adoption_has_authority(standing, gift->hash)) {
+            *out = *gift;
+            gift->count = 0;
+            return true;
         }
     }
-    roll->count = count;
+    return false;
 }

@@ -15,6 +15,8 @@
  *  - The held secret is replaced in one case only: the confirmed hash on chain is a different,
  *    nonzero hash, and this node has the matching secret. A zero hash, a failure, an unreadable
  *    chain or a lost membership never replaces it.
+ *  - With approval on, a node keeps its secret for life once its hash has been confirmed. It is out
+ *    of service while the chain names another. The next two rules then do not apply.
  *  - A secret that is replaced after its hash was on chain becomes a former secret. It is never
  *    erased while the node runs, because keys may have been derived from it.
  *  - When the owner resets the hash, the node submits the former secret that has been out of use
@@ -106,6 +108,20 @@ struct bootstrap_peers {
     bool is_former;
 };
 
+/* The secrets that one member says it has. A hash that it does not name is zero. */
+struct bootstrap_claim {
+    /* The member counts: it is admitted, or the caller only looks for a holder of a confirmed hash. With approval on
+     * and no secret yet, a node admits only its own code. Any other member could choose the first secret. */
+    bool is_trusted;
+    struct bootstrap_hash held;
+    struct bootstrap_hash next;
+    struct bootstrap_hash former[BOOTSTRAP_FORMER_COUNT_MAX];
+};
+/* Adds a member's response to *peers, which starts as zero. Returns true if it counts, and the member has the
+ * secret with the hash `own`. */
+bool bootstrap_peers_add(struct bootstrap_peers *peers, const struct bootstrap_hash *own,
+                         const struct bootstrap_claim *claim);
+
 enum bootstrap_tx {
     BOOTSTRAP_TX_SENT,     /* SEND_TX: the RPC server accepted it. */
     BOOTSTRAP_TX_PENDING,  /* CHECK_TX: known, but not in a block. */
@@ -195,6 +211,7 @@ struct bootstrap_cfg {
     uint32_t retry_max_ms;      /* The longest backoff. */
     uint32_t tx_stuck_ms;       /* A transaction pending this long is resent with a higher fee. */
     struct bootstrap_hash held; /* A secret that the driver already holds, or zero. */
+    bool requires_approval;     /* The build does. */
 };
 
 /* One task's schedule. */

@@ -249,6 +249,9 @@ static const char *text_of(const struct bootstrap *b) {
     if (b->state == BOOTSTRAP_WAITING && bootstrap_hash_is_zero(&b->hashes.latest)) {
         return "waiting for the member that holds a master secret to set its hash on chain";
     }
+    if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
+        return "the hash on chain names another master secret";
+    }
     if (b->state == BOOTSTRAP_FETCHING && b->is_lost) {
         return "";
     }
@@ -263,7 +266,10 @@ static void explain(const struct bootstrap *b, struct status *more) {
                        : task < BOOTSTRAP_TASK_COUNT    ? b->tasks[task].failure
                                                         : "";
     if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
-        text = "this node cannot keep any more former secrets; replace it with a new node";
+        text = b->cfg.requires_approval
+                   ? "with approval on, a node keeps its secret. If that is the cluster's, do not "
+                     "stop this node, and have KMSRegistry's owner reset the hash"
+                   : "this node cannot keep any more former secrets; replace it with a new node";
     }
     if (b->state == BOOTSTRAP_ASKING && b->has_peers && text[0] == '\0') {
         status_set(more, STATUS_UNAVAILABLE, "%u of %u have not answered",

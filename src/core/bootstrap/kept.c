@@ -28,7 +28,8 @@ static bool has(const struct bootstrap *b, const struct bootstrap_hash *hash) {
 }
 
 bool kept_has_space(const struct bootstrap *b) {
-    return !b->was_set || b->former_count < BOOTSTRAP_FORMER_COUNT_MAX;
+    return !b->was_set ||
+           (!b->cfg.requires_approval && b->former_count < BOOTSTRAP_FORMER_COUNT_MAX);
 }
 
 void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
@@ -50,7 +51,7 @@ void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
 }
 
 bool kept_wants(const struct bootstrap *b, const struct bootstrap_hash *hash) {
-    return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) &&
+    return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) && kept_has_space(b) &&
            bootstrap_hash_is_zero(&b->hashes.latest) &&
            bootstrap_hash_is_zero(&b->hashes.confirmed) && !bootstrap_hash_is_zero(hash) &&
            bootstrap_hash_equal(hash, &b->peers.offer) && !has(b, hash);

@@ -24,13 +24,15 @@ struct bound {
 struct comparison; /* digest.c */
 struct lost;       /* lost.c */
 
-/* The voter set that came with a master secret whose hash is not on chain yet. In a new cluster several
- * members may generate a secret, and this node passes each one on with its set (giver.c). */
+/* The voter set of a master secret that is not in use (giver.c). In a new cluster several members may
+ * generate a secret, and this node passes each one on with its set. A former secret keeps its last set. */
 struct heir {
     uint8_t hash[REPLICA_HASH_BYTES]; /* All zero: the entry is unused. */
     struct voter_set voter_set;
+    bool was_used;
 };
-#define HEIR_COUNT 8
+/* More than the secrets that a node can use in its life. */
+#define HEIR_COUNT 16
 
 /* As many as a node can have master secrets: the hash on chain may change, and change back. */
 #define HOLD_COUNT_MAX 16
@@ -152,6 +154,9 @@ void start_update(struct replica *r, uint64_t now_ms);
 /* Returns the voter set that came with that secret, borrowed from r; or NULL. */
 const struct voter_set *giver_voter_set(const struct replica *r,
                                         const uint8_t hash[static REPLICA_HASH_BYTES]);
+/* Keeps the voter set of the secret in use. If that secret returns, its voters have all ended, so they are
+ * replaced as any lost majority is. */
+void giver_set_aside(struct replica *r);
 
 /* ---- newcomer.c ---- */
 

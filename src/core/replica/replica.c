@@ -76,6 +76,7 @@ void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HAS
                         bool is_new) {
     bool is_same = r->has_secret && hash_equal(r->secret_hash, hash);
     if (!is_same) {
+        giver_set_aside(r);
         start_over(r);
         r->start.is_set = false;
         voters_begin(r->voters, is_new ? NULL : giver_voter_set(r, hash));

@@ -133,11 +133,12 @@ void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HAS
  * use. was_away: that was longer ago than the tombstone retention, so the members may have moved on
  * (R5). */
 void replica_note_former_data(struct replica *r, bool was_away);
-/* Records the state of the member that has handed over a master secret. Once that secret is set,
- * this node uses the giver's voter set, and waits for a read quorum at least as long as the giver
- * would. A new node that is cut off must not mistake itself for one of the cluster's first. */
-void replica_note_giver(struct replica *r, const struct replica_state *giver,
-                        const struct replica_now *now);
+/* Records the state of the member that has handed over the master secret `root`, or its newest generation.
+ * Under that secret this node then has the giver's voter set and hold, and waits for a read quorum at least
+ * as long as the giver would. With approval on, call it only for a gift that approval_roll_take_gift has
+ * returned. Does nothing once the node has that secret's data. */
+void replica_note_giver(struct replica *r, const uint8_t root[static REPLICA_HASH_BYTES],
+                        const struct replica_state *giver, const struct replica_now *now);
 /* Call it before the secret is sent to another member, which may use it as soon as its hash is on
  * chain. Only the first call has an effect. */
 void replica_note_shared(struct replica *r, const struct replica_now *now);
@@ -149,8 +150,7 @@ void replica_set_head(struct replica *r, uint64_t head_block, uint64_t head_unix
 #define REPLICA_HOLD_BYTES 16
 /* Starts a hold: the secret with that hash was recovered without its data. This node, and any node
  * that gets the secret from it, serves no data until a restore. The random id names the recovery.
- * Call it before the secret is used or handed out. A node that receives the secret from a member
- * with a hold passes that member's id. */
+ * Call it before the secret is used or handed out. */
 void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                       const uint8_t id[static REPLICA_HOLD_BYTES]);
 /* The id prefix of a takeover (docs/operators/takeover.md). The data is not lost: the Python and

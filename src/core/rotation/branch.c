@@ -38,6 +38,52 @@ bool rotation_has_pin(const struct rotation *r) {
     return descends(&r->own, rotation_report_newest(&r->own), r->pin);
 }
 
+/* Returns the hash of the chain's last entry that claims to descend from the pin, or else the pin. */
+static const uint8_t *newest_on_chain(const struct rotation *r) {
+    const uint8_t *descendants[GENERATION_MAX + 1] = { r->pin };
+    size_t count = 1;
+    for (size_t i = 0; i < r->chain.count; i++) {
+        const struct generation_entry *entry = &r->chain.at[i];
+        bool is_descendant = false;
+        for (size_t k = 0; k < count && !is_descendant; k++) {
+            is_descendant = generation_hash_equal(entry->parent_hash, descendants[k]);
+        }
+        /* The contract refuses a repeated hash, but does not know the root's. Such an entry would make a
+         * retired secret the newest. */
+        if (is_descendant && !generation_hash_equal(entry->hash, r->own.root)) {
+            descendants[count++] = entry->hash;
+        }
+    }
+    return descendants[count - 1];
+}
+
+void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out) {
+    *out = (struct adoption_standing){ .generation = rotation_newest(r) };
+    memcpy(out->root, r->own.root, sizeof(out->root));
+    memcpy(out->newest, rotation_report_newest(&r->own), sizeof(out->newest));
+    /* The owner can append any hash, so only a secret that this node uses counts. */
+    out->has_authority = now_ms < r->fresh_until_ms && r->heard_newest <= out->generation &&
+                         rotation_has_pin(r) &&
+                         generation_hash_equal(out->newest, newest_on_chain(r));
+}
+
+void rotation_history(const struct rotation *r, bool has_loss, struct adoption_history *out) {
+    const uint8_t *ancestor = rotation_report_newest(&r->own);
+    *out = (struct adoption_history){ .has_loss = has_loss,
+                                      .highest_generation = rotation_newest(r),
+                                      .is_ancestor = { true } };
+    for (size_t i = r->own.held_count; i > 0; i--) {
+        const struct generation_entry *entry = &r->own.held[i - 1].entry;
+        if (generation_hash_equal(entry->hash, ancestor)) {
+            out->is_ancestor[entry->number] = true;
+            ancestor = entry->parent_hash;
+        }
+    }
+    for (uint32_t number = out->highest_generation + 1; number <= GENERATION_MAX; number++) {
+        out->highest_generation = r->own.is_skipped[number] ? number : out->highest_generation;
+    }
+}
+
 enum adoption_verdict rotation_judge(const struct rotation *r, const struct rotation_held *held,
                                      const struct rotation_report *member) {
     const struct rotation_report *table = member != NULL ? member : &r->own;
@@ -51,6 +97,7 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
         /* Only the pinned secret itself proves which generations are its ancestors. */
         .lacks_pin = !descends(table, hash, r->pin) && !descends(&r->own, r->pin, hash),
         .is_from_other_branch = member != NULL && !rotation_shares_branch(r, member),
+        .requires_approval = r->requires_approval,
     };
     if (descends(table, hash, rotation_report_newest(&r->own))) {
         offer.place = ADOPTION_PLACE_DESCENDANT;

@@ -23,6 +23,7 @@
 #pragma once
 
 #include "adoption/adoption.h"
+#include "adoption/authority.h"
 #include "base/status.h"
 #include "crypto/generation.h"
 
@@ -71,7 +72,10 @@ struct rotation {
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
     uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
-    size_t served_count; /* Set by the driver: chain.count when the node was last able to serve. */
+    /* The driver sets the rest. */
+    bool requires_approval;  /* The build does. Set it before any event. */
+    size_t served_count;     /* chain.count when the node was last able to serve. */
+    uint64_t fresh_until_ms; /* Monotonic: `chain` counts as a recent read until then. */
 };
 
 /* Starts with the root alone, and not complete. Copies both arguments. */
@@ -165,6 +169,10 @@ bool rotation_is_on_branch(const struct rotation *r,
                            const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the newest generation in use is the pinned one, or descends from it. */
 bool rotation_has_pin(const struct rotation *r);
+/* Describes the newest generation in use, and whether it has authority at that monotonic time. */
+void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out);
+/* Describes the generations that a lost version of a named key may have had. Copies has_loss. */
+void rotation_history(const struct rotation *r, bool has_loss, struct adoption_history *out);
 /* Returns the hash of the report's newest generation in use, which may be the root. */
 const uint8_t *rotation_report_newest(const struct rotation_report *report);
 /* Writes the node's report, as a member that has admitted the node receives it. */

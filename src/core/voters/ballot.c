@@ -224,6 +224,9 @@ void voters_hear(struct voters *v, struct peer *from, const struct voters_messag
     } else if (set->number == v->set.number && message->in_service) {
         v->is_suspended = false; /* Rule C6: the set is confirmed. */
     }
+    if (set->lineage > v->set.lineage && voter_set_is_same(set, &v->set)) {
+        v->set.lineage = set->lineage; /* An older release has dropped it on the way here. */
+    }
     answer_reports(v);
 }
 

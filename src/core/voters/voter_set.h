@@ -25,6 +25,9 @@ struct voter_set {
     bool is_told; /* In a message: the sender's release has voter sets. */
     /* Grows with every change. 0: no set is known, and all listed members count. */
     uint64_t number;
+    /* Random, and new whenever a set is founded over an earlier history. Two partitions may found sets with equal
+     * numbers. 0: the cluster's first lineage, or a release up to 0.3.0 has founded or relayed the set. */
+    uint64_t lineage;
     uint32_t count;
     struct voter voters[VOTER_COUNT_MAX]; /* Sorted by wallet, then by incarnation. */
     struct voter changed; /* The voter that was added or removed last. All zero in a founded set. */

@@ -49,9 +49,14 @@ void voters_note_handover(struct voters *v, uint32_t idx) {
 
 /* ---- Founding ---- */
 
+/* Every voter set that no vote has decided begins here. Except at a cluster's birth, it may lack acknowledged
+ * writes, so it starts a lineage. The random id of the founder's incarnation names that lineage. */
 static void found(struct voters *v, uint64_t number) {
     const struct voter self = voter_of(&v->ms->self, v->ms->own);
     v->set = voter_set_first(&self, number);
+    for (size_t i = 0; number != VOTER_SET_AT_BIRTH && i < sizeof(v->set.lineage); i++) {
+        v->set.lineage = v->set.lineage << 8 | self.incarnation[i];
+    }
     ballot_enter(v);
 }
 

@@ -105,6 +105,7 @@ static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct cluster_secret adopted = *secret;
     rotator_use_root(rotator_of(&node->env), secret->hash);
     legacy_adopt(node, &adopted);
+    admission_take_gifts(admission_of(&node->env), adopted.hash);
     /* Not at the fetch, which can precede the hash on chain, and so the read of its generations. */
     if (atomic_load(node->env.shared.requires_generations)) {
         (void)service_kv_lock(node->env.shared.kv);

@@ -28,9 +28,12 @@ RC peer_admitted_out(struct admission *admission, const uint8_t hash[static KEYS
 }
 
 void peer_admitted_in(const Novakms__V1__FetchMasterSecretResponse *in, const struct wallet *giver,
-                      struct admission_gift *gift) {
-    struct replica_state state;
+                      struct approval_gift *gift) {
+    const struct replica_state *state = &gift->state;
     struct status why = { 0 };
+    if (!peer_state_in(in->state, &gift->state, &why)) { /* Older nodes omit it. */
+        gift->state = (struct replica_state){ 0 };
+    }
     gift->wallets[0] = *giver;
     gift->count = 1;
     if (in->requires_approval) {
@@ -39,10 +42,9 @@ void peer_admitted_in(const Novakms__V1__FetchMasterSecretResponse *in, const st
             memcpy(&gift->wallets[1], in->admitted.data, count * WALLET_BYTES);
             gift->count += count;
         }
-    } else if (peer_state_in(in->state, &state, &why) &&
-               generation_hash_equal(state.secret_hash, gift->root)) {
-        for (uint32_t i = 0; i < state.voter_set.count; i++) {
-            gift->wallets[gift->count++] = state.voter_set.voters[i].wallet;
+    } else if (generation_hash_equal(state->secret_hash, gift->root)) {
+        for (uint32_t i = 0; i < state->voter_set.count; i++) {
+            gift->wallets[gift->count++] = state->voter_set.voters[i].wallet;
         }
     }
 }

@@ -16,7 +16,7 @@ bool peer_is_admitted(struct admission *admission, const struct wallet *wallet,
 /* Adds the admitted members to a response with the secret that has this hash. They live in the arena. NOMEM. */
 RC peer_admitted_out(struct admission *admission, const uint8_t hash[static KEYS_HASH_BYTES],
                      struct arena *arena, Novakms__V1__FetchMasterSecretResponse *out);
-/* Fills the wallets of a gift: the giver, and the members that it admits or, if it does not require approval, its
- * voters. gift->root must be set. */
+/* Fills the state and the wallets of a gift: the giver, and the members that it admits or, if it does not require
+ * approval, its voters. gift->root must be set. */
 void peer_admitted_in(const Novakms__V1__FetchMasterSecretResponse *in, const struct wallet *giver,
-                      struct admission_gift *gift);
+                      struct approval_gift *gift);

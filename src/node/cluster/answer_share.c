@@ -6,6 +6,7 @@
 #include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "cluster/key_claim.h"
+#include "keys/generations.h"
 #include "state/audit.h"
 #include "state/moment.h"
 #include "state/status.h"
@@ -162,9 +163,14 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
     struct replica_state state;
     const struct service_shared *shared = peer->cfg.shared;
     struct replica_now now;
+    uint32_t generation = 0;
     const struct store *store = service_lock_now(shared, &now);
     replica_note_shared(shared->replica, &now);
-    replica_giver_state(shared->replica, store, wait->wanted_hash, &now, &state);
+    replica_own_state(shared->replica, store, &now, &state);
+    (void)keys_generation_find(shared->keys, state.secret_hash, wait->wanted_hash, &generation);
+    if (generation == 0) { /* A later generation comes with the state of its root. */
+        replica_giver_state(shared->replica, store, wait->wanted_hash, &now, &state);
+    }
     service_kv_unlock(shared->kv, false);
     Novakms__V1__FetchMasterSecretResponse out = NOVAKMS__V1__FETCH_MASTER_SECRET_RESPONSE__INIT;
     struct arena *arena = rpc_call_arena(wait->call);

@@ -32,74 +32,45 @@ static void leave(struct asking *asking) {
     }
 }
 
-/* Which secrets one member has. */
-struct holding {
-    bool is_any;
-    bool is_same;
-};
-
-static void note_hash(const struct asking *asking, ProtobufCBinaryData in, bool is_former,
-                      struct holding *holding) {
+static struct bootstrap_hash hash_in(ProtobufCBinaryData in) {
     struct bootstrap_hash hash = { 0 };
-    struct bootstrap_peers *out = asking->out;
-    if (in.len != sizeof(hash.bytes)) {
-        return;
+    if (in.len == sizeof(hash.bytes)) {
+        memcpy(hash.bytes, in.data, sizeof(hash.bytes));
     }
-    memcpy(hash.bytes, in.data, sizeof(hash.bytes));
-    if (bootstrap_hash_is_zero(&hash)) {
-        return;
-    }
-    holding->is_any = true;
-    if (bootstrap_hash_equal(&hash, asking->held)) {
-        holding->is_same = true;
-    } else if (bootstrap_hash_is_zero(&out->offer) || (is_former && !out->is_former)) {
-        out->offer = hash;
-        out->is_former = is_former;
-    }
+    return hash;
 }
 
-/* An unadmitted member counts as dead when a secret is chosen or spread. Its claim to have a secret still counts
- * while this node lacks it: a joiner has admitted nobody, and must not take a secret for lost. */
-static bool counts(const struct call *call, const Novakms__V1__GetStatusResponse *answer,
-                   bool is_admitted) {
+static void note_status(const struct call *call, const Novakms__V1__GetStatusResponse *answer) {
     const struct asking *asking = call->asking;
-    bool is_search = asking->survey != NULL || asking->is_holder != NULL;
-    return is_admitted || is_search ||
-           (bootstrap_hash_is_zero(asking->held) &&
-            !span_is_zero(
-                (struct span){ answer->master_secret_hash.data, answer->master_secret_hash.len }));
+    const size_t idx = (size_t)(call - asking->calls);
+    const bool is_admitted =
+        admission_admits(asking->cluster->cfg.admission, &call->peer->wallet, asking->held->bytes);
+    /* A joiner has admitted nobody, and must not take the secret on chain for lost. */
+    const bool is_search = asking->survey != NULL || asking->is_holder != NULL;
+    struct bootstrap_claim claim = { .is_trusted = is_admitted || is_search,
+                                     .held = hash_in(answer->master_secret_hash),
+                                     .next = hash_in(answer->next_secret_hash) };
+    for (size_t i = 0; i < answer->n_former_secret_hashes && i < BOOTSTRAP_FORMER_COUNT_MAX; i++) {
+        claim.former[i] = hash_in(answer->former_secret_hashes[i]);
+    }
+    const bool is_holder = bootstrap_peers_add(asking->out, asking->held, &claim);
+    if (asking->is_holder != NULL) {
+        asking->is_holder[idx] = is_holder;
+    }
+    if (asking->survey != NULL) {
+        asking->survey->has_answered[idx] = true;
+        asking->survey->collecting[idx] = is_admitted ? answer->collecting : 0;
+        asking->survey->collected_from[idx] = answer->collected_from;
+    }
 }
 
 static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closure_data) {
     const struct call *call = closure_data;
-    struct asking *asking = call->asking;
-    struct holding holding = { 0 };
-    bool is_admitted = answer != NULL && admission_admits(asking->cluster->cfg.admission,
-                                                          &call->peer->wallet, asking->held->bytes);
-    if (answer != NULL && !counts(call, answer, is_admitted)) {
-        leave(asking);
-        return;
-    }
     if (answer != NULL && cluster_note_contract(call->peer, answer->generations_contract) &&
         answer->master_secret_hash.len == BOOTSTRAP_HASH_BYTES) {
-        note_hash(asking, answer->master_secret_hash, false, &holding);
-        note_hash(asking, answer->next_secret_hash, false, &holding);
-        for (size_t i = 0; i < answer->n_former_secret_hashes; i++) {
-            note_hash(asking, answer->former_secret_hashes[i], true, &holding);
-        }
-        asking->out->reached_count++;
-        asking->out->holder_count += holding.is_any ? 1 : 0;
-        asking->out->same_count += holding.is_same ? 1 : 0;
-        if (asking->is_holder != NULL) {
-            asking->is_holder[call - asking->calls] = holding.is_same;
-        }
-        if (asking->survey != NULL) {
-            asking->survey->has_answered[call - asking->calls] = true;
-            asking->survey->collecting[call - asking->calls] = is_admitted ? answer->collecting : 0;
-            asking->survey->collected_from[call - asking->calls] = answer->collected_from;
-        }
+        note_status(call, answer);
     }
-    leave(asking);
+    leave(call->asking);
 }
 
 static void ask_one(struct asking *asking, struct call *call) {

@@ -37,9 +37,7 @@ struct fetching {
     uint8_t sender_signature[ETH_SIGNATURE_BYTES];
     size_t sender_signature_len; /* 0 from nodes up to 0.2.0. */
     struct odyn_encrypted sealed;
-    bool has_giver; /* Older nodes omit their state. */
-    struct replica_state giver;
-    struct admission_gift gift;
+    struct approval_gift gift;
 };
 
 /* ---- On the cluster's thread ---- */
@@ -53,8 +51,6 @@ static void finish(struct fetching *f, struct rc rc, const char *why) {
 
 /* Keeps what the response says about the cluster. It counts only if the secret is right. */
 static void keep_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretResponse *answer) {
-    struct status why = { 0 };
-    f->has_giver = peer_state_in(answer->state, &f->giver, &why);
     memcpy(f->gift.hash, f->wanted->bytes, sizeof(f->gift.hash));
     memcpy(f->gift.root, f->generation == NULL ? f->wanted->bytes : f->cluster->data_hash,
            sizeof(f->gift.root));
@@ -132,23 +128,17 @@ static RC refuse(struct fetching *f, const char *text) {
     return FAIL(&f->why, BAD_AUTH, "%s", text);
 }
 
-/* Takes over the giver's voter set, and its awaited restore. Must happen before another node can fetch the secret
- * from this one. With approval on, whoever supplies one secret has no say about the voters of another. */
+/* Must happen before another node can fetch the secret from this one. */
 static void note_giver(const struct fetching *f) {
-    const struct service_shared *shared = f->cluster->cfg.shared;
+    const struct cluster_cfg *cfg = &f->cluster->cfg;
     struct replica_now now;
-    if (!f->has_giver) {
-        return;
+    if (cfg->admission != NULL) {
+        admission_note_gift(cfg->admission, &f->gift);
+    } else if (f->generation == NULL) {
+        (void)service_lock_now(cfg->shared, &now);
+        replica_note_giver(cfg->shared->replica, f->gift.root, &f->gift.state, &now);
+        service_kv_unlock(cfg->shared->kv, false);
     }
-    (void)service_lock_now(shared, &now);
-    if (f->cluster->cfg.admission == NULL ||
-        generation_hash_equal(f->giver.secret_hash, f->wanted->bytes)) {
-        replica_note_giver(shared->replica, &f->giver, &now);
-    }
-    if (!span_is_zero((struct span){ f->giver.hold, sizeof(f->giver.hold) })) {
-        replica_set_hold(shared->replica, f->wanted->bytes, f->giver.hold);
-    }
-    service_kv_unlock(shared->kv, false);
 }
 
 /* Checks that the envelope names this node, the sender, the nonce and the wanted hash. Then adds
@@ -176,12 +166,11 @@ static RC check_text(struct fetching *f, struct span text) {
     if (!span_equal((struct span){ hash, sizeof(hash) }, wanted)) {
         return refuse(f, "the secret in its envelope has another hash");
     }
-    admission_note_gift(f->cluster->cfg.admission, &f->gift);
+    note_giver(f);
     if (f->generation != NULL) {
         memcpy(f->generation->secret, bytes.ptr, KDF_MASTER_BYTES);
         return OK;
     }
-    note_giver(f);
     keys_ring_add(f->cluster->cfg.shared->keys, bytes.ptr, hash);
     return OK;
 }

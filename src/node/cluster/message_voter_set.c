@@ -38,6 +38,7 @@ bool peer_voter_set_in(const Novakms__V1__Council *in, struct voter_set *out, st
     out->is_told = true;
     out->count = (uint32_t)count;
     out->number = in->number;
+    out->lineage = in->lineage;
     out->pulled = in->pulled;
     out->promised = in->promised;
     out->accepted = in->accepted;
@@ -61,6 +62,7 @@ static ProtobufCBinaryData voter_out(const struct voter *voter) {
 void peer_voter_set_out(const struct voter_set *voter_set, Novakms__V1__Council *out) {
     novakms__v1__council__init(out);
     out->number = voter_set->number;
+    out->lineage = voter_set->lineage;
     out->seats = (ProtobufCBinaryData){ voter_set->count * sizeof(voter_set->voters[0]),
                                         (uint8_t *)(uintptr_t)voter_set->voters };
     out->changed = voter_out(&voter_set->changed);

@@ -236,16 +236,13 @@ bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation) {
     return keys->is_used[generation];
 }
 
-bool keys_apps_has_later(const struct keys_apps *keys, uint32_t generation) {
+void keys_apps_history(const struct keys_apps *keys, bool has_loss, struct adoption_history *out) {
     const struct rotation *rotation =
         keys->has_secret ? keys_rotation_lock(keys->ring, keys->hash) : NULL;
-    if (rotation == NULL) {
-        return true; /* The safe guess. */
+    if (rotation == NULL) { /* The safe guess. */
+        *out = (struct adoption_history){ .has_loss = has_loss, .highest_generation = UINT32_MAX };
+        return;
     }
-    bool has_later = rotation_newest(rotation) > generation;
-    for (uint32_t number = generation + 1; number <= GENERATION_MAX; number++) {
-        has_later = has_later || rotation->own.is_skipped[number];
-    }
+    rotation_history(rotation, has_loss, out);
     keys_rotation_unlock(keys->ring, rotation);
-    return has_later;
 }

@@ -5,6 +5,7 @@
  * owner thread. */
 #pragma once
 
+#include "adoption/authority.h"
 #include "crypto/xaes.h"
 #include "keys/generations.h"
 
@@ -36,8 +37,8 @@ RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation
 uint32_t keys_apps_newest(const struct keys_apps *keys);
 /* Returns true if the node uses that generation. Takes a lock until it has once returned true. */
 bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation);
-/* Returns true if a later generation is in use, or was skipped in a recovery. Takes a lock. */
-bool keys_apps_has_later(const struct keys_apps *keys, uint32_t generation);
+/* rotation_history for the selected master secret. Takes a lock. */
+void keys_apps_history(const struct keys_apps *keys, bool has_loss, struct adoption_history *out);
 /* Wipes all derived keys. */
 void keys_apps_forget(struct keys_apps *keys);
 /* Wipes all derived keys, and selects the master secret with this hash. A zero hash selects

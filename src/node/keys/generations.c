@@ -46,8 +46,9 @@ static size_t find_root(const struct keys_ring *ring, const uint8_t *root) {
     return KEYS_RING_COUNT_MAX;
 }
 
-void keys_generation_pin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]) {
-    memcpy(ring->pin, hash, sizeof(ring->pin));
+void keys_generation_set_policy(struct keys_ring *ring,
+                                const struct keys_generation_policy *policy) {
+    ring->policy = *policy;
 }
 
 /* Under rotation_mutex. */
@@ -57,8 +58,9 @@ static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
     if (rotation != NULL) {
         const struct rotation_vault vault = { add_cb, drop_cb, copy_cb, ring };
         rotation_init(rotation, &vault, root);
-        if (!span_is_zero((struct span){ ring->pin, sizeof(ring->pin) })) {
-            rotation_pin(rotation, ring->pin);
+        rotation->requires_approval = ring->policy.requires_approval;
+        if (!span_is_zero((struct span){ ring->policy.pin, KEYS_HASH_BYTES })) {
+            rotation_pin(rotation, ring->policy.pin);
         }
         memcpy(ring->roots[count].hash, root, KEYS_HASH_BYTES);
         ring->roots[count].rotation = rotation;
@@ -135,6 +137,22 @@ bool keys_generation_is_on_branch(struct keys_ring *ring,
     const bool is_on_branch = rotation_is_on_branch(ring->roots[idx].rotation, hash);
     (void)pthread_mutex_unlock(&ring->rotation_mutex);
     return is_on_branch;
+}
+
+void keys_generation_standing(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                              uint64_t now_ms, struct adoption_standing *out) {
+    const size_t idx = find_root(ring, root);
+    *out = (struct adoption_standing){ 0 };
+    memcpy(out->root, root, sizeof(out->root));
+    memcpy(out->newest, root, sizeof(out->newest));
+    if (idx < KEYS_RING_COUNT_MAX) {
+        (void)pthread_mutex_lock(&ring->rotation_mutex);
+        rotation_standing(ring->roots[idx].rotation, now_ms, out);
+        (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    }
+    if (!ring->policy.has_contract) {
+        out->has_authority = !span_is_zero((struct span){ root, KEYS_HASH_BYTES });
+    }
 }
 
 bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

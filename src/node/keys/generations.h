@@ -8,8 +8,15 @@
 #include "keys/ring.h"
 #include "rotation/rotation.h"
 
-/* Applies rotation_pin to every root, unless the hash is zero. Call it before the ring is used. */
-void keys_generation_pin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]);
+/* What the build demands of the generations of every root. */
+struct keys_generation_policy {
+    uint8_t pin[KEYS_HASH_BYTES]; /* Zero: none. */
+    bool requires_approval;
+    bool has_contract; /* Without KMSGenerations, the newest generation in use has authority. */
+};
+/* Copies the policy. Call it before the ring is used. */
+void keys_generation_set_policy(struct keys_ring *ring,
+                                const struct keys_generation_policy *policy);
 
 /* Returns the newest generation in use; 0 if the secret was never rotated. Takes no lock. */
 uint32_t keys_generation_newest(const struct keys_ring *ring,
@@ -24,6 +31,9 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
 bool keys_generation_is_on_branch(struct keys_ring *ring,
                                   const uint8_t root[static KEYS_HASH_BYTES],
                                   const uint8_t hash[static KEYS_HASH_BYTES]);
+/* rotation_standing for that root, which may be zero or unknown. now_ms is monotonic. */
+void keys_generation_standing(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                              uint64_t now_ms, struct adoption_standing *out);
 /* Like keys_ring_copy. Also describes the secret in *held, whose number is 0 unless it is a later generation
  * of any root. */
 bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

@@ -29,7 +29,7 @@ struct keys_ring {
 
     pthread_mutex_t rotation_mutex; /* Guards the rotations and generation_count. Taken first. */
     uint32_t generation_count;
-    uint8_t pin[KEYS_HASH_BYTES]; /* Zero: none. */
-    atomic_size_t root_count;     /* Roots are only appended, so their hashes need no lock. */
+    struct keys_generation_policy policy;
+    atomic_size_t root_count; /* Roots are only appended, so their hashes need no lock. */
     struct ring_root roots[KEYS_RING_COUNT_MAX];
 };

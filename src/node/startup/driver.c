@@ -252,6 +252,7 @@ static RC init_bootstrap(struct driver *driver) {
         .retry_min_ms = cfg->retry_min_ms,
         .retry_max_ms = cfg->retry_max_ms,
         .tx_stuck_ms = cfg->tx_stuck_ms,
+        .requires_approval = cfg->config->custodians.requires_approval,
     };
     DEFAULT(bootstrap.poll_ms, POLL_MS);
     DEFAULT(bootstrap.retry_min_ms, RETRY_MIN_MS);

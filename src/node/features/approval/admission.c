@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
 #include "features/approval/internal.h"
@@ -63,28 +64,25 @@ void admission_look(const struct admission *a, struct admission_view *out) {
     const struct store *store = service_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     service_kv_unlock(shared->kv, false);
-    *out = (struct admission_view){ .voter_set_number = state.voter_set.number,
+    *out = (struct admission_view){ .voters = state.voter_set,
                                     .mono_ms = now.mono_ms,
                                     .unix_ms = now.unix_ms };
-    memcpy(out->root, state.secret_hash, sizeof(out->root));
     memcpy(out->incarnation, state.incarnation, sizeof(out->incarnation));
     /* A node that lacks a generation must not accept records under an older one, which may have leaked. */
-    if (span_is_zero((struct span){ out->root, sizeof(out->root) }) ||
-        service_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS)) {
-        return;
-    }
-    out->generation = keys_generation_newest(shared->keys, out->root);
-    out->has_newest = keys_generation_hash(shared->keys, out->root, out->generation, out->newest);
-    out->is_serving = out->has_newest && state.in_service &&
+    out->is_complete = !span_is_zero((struct span){ state.secret_hash, KEYS_HASH_BYTES }) &&
+                       !service_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS);
+    keys_generation_standing(shared->keys, state.secret_hash, now.mono_ms, &out->standing);
+    out->is_serving = out->is_complete && state.in_service &&
                       span_is_zero((struct span){ state.hold, sizeof(state.hold) }) &&
                       service_readiness_admits(shared->readiness);
 }
 
 /* ---- The roll ---- */
 
-static bool is_on_roll(struct admission *a, const struct wallet *wallet, const uint8_t *root) {
+static bool is_on_roll(struct admission *a, const struct wallet *wallet,
+                       const struct approval_scope *scope) {
     (void)pthread_mutex_lock(&a->mutex);
-    bool has = approval_roll_has(&a->roll, wallet, root);
+    bool has = approval_roll_has(&a->roll, wallet, scope);
     (void)pthread_mutex_unlock(&a->mutex);
     return has;
 }
@@ -94,10 +92,11 @@ bool admission_knows(struct admission *admission, const struct wallet *wallet) {
 }
 
 void admission_add(struct admission *a, const struct wallet *wallet,
-                   const uint8_t root[static KEYS_HASH_BYTES], const char *basis) {
+                   const struct adoption_standing *standing, const char *basis) {
+    const struct approval_scope scope = approval_scope_of(standing);
     char text[WALLET_TEXT_BYTES];
     (void)pthread_mutex_lock(&a->mutex);
-    bool is_new = approval_roll_add(&a->roll, wallet, root);
+    bool is_new = approval_roll_add(&a->roll, wallet, &scope);
     (void)pthread_mutex_unlock(&a->mutex);
     if (is_new) {
         LOG(INFO, "approval.admitted", "wallet=%s basis=%s", wallet_format(wallet, text), basis);
@@ -108,76 +107,47 @@ void admission_add(struct admission *a, const struct wallet *wallet,
 size_t admission_list(struct admission *admission, const uint8_t hash[static KEYS_HASH_BYTES],
                       struct wallet out[static ADMISSION_LIST_COUNT_MAX]) {
     struct admission_view view;
-    uint32_t number = 0;
     admission_look(admission, &view);
-    bool is_in_use = keys_generation_find(admission->cfg.shared->keys, view.root, hash, &number);
     (void)pthread_mutex_lock(&admission->mutex);
-    size_t count = approval_roll_list(&admission->roll, is_in_use ? view.root : hash, out,
-                                      ADMISSION_LIST_COUNT_MAX);
+    size_t count = approval_roll_list(&admission->roll, &view.standing, hash, out);
     (void)pthread_mutex_unlock(&admission->mutex);
     return count;
 }
 
 /* ---- Gifts ---- */
 
-void admission_note_gift(struct admission *admission, const struct admission_gift *gift) {
+static bool take_gift(struct admission *a, const struct adoption_standing *standing,
+                      struct approval_gift *out) {
+    (void)pthread_mutex_lock(&a->mutex);
+    bool is_taken = approval_roll_take_gift(&a->roll, standing, out);
+    (void)pthread_mutex_unlock(&a->mutex);
+    return is_taken;
+}
+
+void admission_take_gifts(struct admission *admission, const uint8_t root[static KEYS_HASH_BYTES]) {
+    struct adoption_standing standing;
+    struct approval_gift gift;
+    struct replica_now now;
     if (admission == NULL) {
         return;
     }
-    (void)pthread_mutex_lock(&admission->mutex);
-    admission->gifts[admission->gift_count++ % GIFT_COUNT_MAX] = *gift;
-    (void)pthread_mutex_unlock(&admission->mutex);
-}
-
-/* Writes the hash of the secret that a giver must have supplied. Returns false until the node uses it. */
-static bool find_newest_on_chain(const struct service_shared *shared, const uint8_t *root,
-                                 uint8_t out[static KEYS_HASH_BYTES]) {
-    if (wallet_is_zero(&shared->kms_generations)) {
-        memcpy(out, root, KEYS_HASH_BYTES);
-        return true;
-    }
-    const struct rotation *rotation = keys_rotation_lock(shared->keys, root);
-    if (rotation == NULL) {
-        return false;
-    }
-    memcpy(out, approval_newest_secret(&rotation->chain, rotation->pin), KEYS_HASH_BYTES);
-    /* The owner can append any hash. Only a secret that the node has adopted counts. */
-    bool is_found = rotation->has_chain && rotation_has_pin(rotation) &&
-                    generation_hash_equal(out, rotation_report_newest(&rotation->own));
-    keys_rotation_unlock(shared->keys, rotation);
-    return is_found;
-}
-
-/* Copies a gift under that root. With a hash, it must be of that secret, and is removed. */
-static bool find_gift(struct admission *a, const uint8_t *root, const uint8_t *hash,
-                      struct admission_gift *out) {
-    bool is_found = false;
-    (void)pthread_mutex_lock(&a->mutex);
-    for (size_t i = 0; i < GIFT_COUNT_MAX && !is_found; i++) {
-        struct admission_gift *gift = &a->gifts[i];
-        is_found = gift->count > 0 && generation_hash_equal(gift->root, root) &&
-                   (hash == NULL || generation_hash_equal(gift->hash, hash));
-        if (is_found && hash != NULL) {
-            *out = *gift;
-            gift->count = 0;
-        }
-    }
-    (void)pthread_mutex_unlock(&a->mutex);
-    return is_found;
-}
-
-/* Admits the members of the gifts that are now known to be of the newest generation. */
-static void accept_gifts(struct admission *a, const uint8_t *root) {
-    struct admission_gift gift = { 0 };
-    uint8_t newest[KEYS_HASH_BYTES] = { 0 };
-    if (!find_gift(a, root, NULL, &gift) || !find_newest_on_chain(a->cfg.shared, root, newest)) {
-        return;
-    }
-    while (find_gift(a, root, newest, &gift)) {
+    const struct service_shared *shared = admission->cfg.shared;
+    keys_generation_standing(shared->keys, root, clock_mono_ms(), &standing);
+    while (take_gift(admission, &standing, &gift)) {
+        (void)service_lock_now(shared, &now);
+        replica_note_giver(shared->replica, root, &gift.state, &now);
+        service_kv_unlock(shared->kv, false);
         for (size_t i = 0; i < gift.count; i++) {
-            admission_add(a, &gift.wallets[i], root, "giver");
+            admission_add(admission, &gift.wallets[i], &standing, "giver");
         }
     }
+}
+
+void admission_note_gift(struct admission *admission, const struct approval_gift *gift) {
+    (void)pthread_mutex_lock(&admission->mutex);
+    approval_roll_note_gift(&admission->roll, gift);
+    (void)pthread_mutex_unlock(&admission->mutex);
+    admission_take_gifts(admission, gift->root);
 }
 
 /* ---- Calls between members ---- */
@@ -194,21 +164,24 @@ bool admission_admits(struct admission *admission, const struct wallet *wallet,
                       const uint8_t root[static KEYS_HASH_BYTES]) {
     struct admission *a = admission;
     struct admission_view view;
-    if (a == NULL || is_on_roll(a, wallet, root)) {
+    if (a == NULL) {
+        return true;
+    }
+    struct approval_scope scope = { .generation =
+                                        keys_generation_newest(a->cfg.shared->keys, root) };
+    memcpy(scope.root, root, sizeof(scope.root));
+    if (is_on_roll(a, wallet, &scope)) {
         return true;
     }
     admission_look(a, &view);
     bool is_same_code = has_own_code(a, wallet);
-    if (!generation_hash_equal(root, view.root) ||
+    if (!generation_hash_equal(root, view.standing.root) ||
         span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
         return is_same_code; /* The caller chose the root, so it gets no place on the roll. */
     }
-    if (is_same_code) {
-        admission_add(a, wallet, root, "same_code");
-    } else if (admission_is_recorded(a, &view, wallet)) {
-        admission_add(a, wallet, root, "member");
-    } else {
-        accept_gifts(a, root);
+    if (!is_same_code && !admission_is_recorded(a, &view, wallet)) {
+        return false;
     }
-    return is_on_roll(a, wallet, root);
+    admission_add(a, wallet, &view.standing, is_same_code ? "same_code" : "member");
+    return true;
 }

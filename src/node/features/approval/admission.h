@@ -5,18 +5,19 @@
  *  - its measurement is approved, and a majority of the voters confirms that no withdrawal is missing here;
  *  - it gave this node the newest generation of the secret, or that giver admits it; or
  *  - another admitted member has admitted it, and has written a replicated record of that.
- * An admission lasts until the process exits, or until a rotation finds the member no longer listed.
+ * An admission lasts until the process exits, or until the next rotation.
  *
  * Any thread, unless a function names one. Never call a function with the store's lock or the rotation's lock.
  * Where a function accepts NULL, that means that approval is off. */
 #pragma once
 
 #include "approval/approval.h"
+#include "approval/roll.h"
 #include "dispatch/call.h"
 #include "keys/custodians.h"
 #include "registry/registry.h"
 
-#define ADMISSION_LIST_COUNT_MAX REGISTRY_MEMBER_COUNT_MAX
+#define ADMISSION_LIST_COUNT_MAX REPLICA_MEMBER_COUNT_MAX
 #define ADMISSION_SHOWN_COUNT_MAX 16u
 
 struct admission; /* Opaque. */
@@ -57,22 +58,17 @@ bool admission_knows(struct admission *admission, const struct wallet *wallet);
  * PERMISSION_DENIED or UNAVAILABLE. Blocks for some seconds at most. Accepts NULL. */
 bool admission_may_give(struct admission *admission, const struct auth_instance *member,
                         const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
-/* Writes the members that are admitted under the secret with that hash, or under its root. Returns their
- * number. */
+/* Writes the admitted members to send with the secret that has this hash. Returns their number. */
 size_t admission_list(struct admission *admission, const uint8_t hash[static KEYS_HASH_BYTES],
                       struct wallet out[static ADMISSION_LIST_COUNT_MAX]);
 
 /* ---- The joiner's side ---- */
 
-/* A secret that a member has supplied, and the members that this node may admit because of that. */
-struct admission_gift {
-    uint8_t root[KEYS_HASH_BYTES];
-    uint8_t hash[KEYS_HASH_BYTES]; /* The root, or a later generation. */
-    size_t count;
-    struct wallet wallets[1 + ADMISSION_LIST_COUNT_MAX];
-};
-/* Copies the gift. Call it only after checking that the secret has that hash. Accepts NULL. */
-void admission_note_gift(struct admission *admission, const struct admission_gift *gift);
+/* Copies the gift, and applies it once its secret has authority: at once, in admission_take_gifts, or in a review.
+ * Call it only after checking that the secret has the gift's hash. */
+void admission_note_gift(struct admission *admission, const struct approval_gift *gift);
+/* Applies the gifts under that root whose secret has authority now. Accepts NULL. */
+void admission_take_gifts(struct admission *admission, const uint8_t root[static KEYS_HASH_BYTES]);
 
 /* ---- Periodic work and status ---- */
 

@@ -20,11 +20,7 @@ bool admission_can_agree(const struct admission *a, const struct admission_view 
         status_set(why, STATUS_UNAVAILABLE, "this node does not serve data");
         return false;
     }
-    /* Without a voter set, whoever controls the registry chooses the quorum. */
-    if (view->voter_set_number == 0) {
-        status_set(why, STATUS_UNAVAILABLE,
-                   "the cluster has no voter set yet; every listed instance must serve, or be "
-                   "stopped on chain");
+    if (!approval_may_decide(&view->standing, &view->voters, why)) {
         return false;
     }
     (void)service_kv_lock(shared->kv);
@@ -108,8 +104,9 @@ bool admission_may_give(struct admission *admission, const struct auth_instance 
     a->cfg.check_cb(a->cfg.ctx, member, &request.requester);
     a->cfg.find_cb(a->cfg.ctx, NULL, &request.giver);
     admission_look(a, &view);
-    request.is_in_use = !span_is_zero((struct span){ view.root, sizeof(view.root) }) &&
-                        keys_generation_find(a->cfg.shared->keys, view.root, hash, &number);
+    request.is_in_use =
+        !span_is_zero((struct span){ view.standing.root, sizeof(view.standing.root) }) &&
+        keys_generation_find(a->cfg.shared->keys, view.standing.root, hash, &number);
     bool is_same_code = approval_is_same_code(&request.giver, &request.requester);
     if (!is_same_code && !is_approved(a, &view, &request, &refusal)) {
         if (refusal.code == STATUS_UNAVAILABLE) {
@@ -122,7 +119,7 @@ bool admission_may_give(struct admission *admission, const struct auth_instance 
         return false;
     }
     if (request.is_in_use) {
-        admission_add(a, &member->wallet, view.root, is_same_code ? "same_code" : "approval");
+        admission_add(a, &member->wallet, &view.standing, is_same_code ? "same_code" : "approval");
         admission_record(a, &view, &member->wallet);
     }
     return true;

@@ -12,18 +12,14 @@
 _Static_assert(APPROVAL_CUSTODIAN_COUNT_MAX == CUSTODIAN_COUNT_MAX, "a ledger has all custodians");
 _Static_assert(APPROVAL_KEY_BYTES == AGE_KEY_BYTES, "a custodian is an age recipient");
 
-#define GIFT_COUNT_MAX 4u
-
 /* The state of the replica and the keys at one moment. */
 struct admission_view {
-    uint8_t root[KEYS_HASH_BYTES]; /* Of the data in the store. Zero: the node has no secret. */
-    /* The root's newest generation, which authenticates the records. Valid if has_newest. */
-    uint8_t newest[KEYS_HASH_BYTES];
-    uint32_t generation;
-    bool has_newest;
-    bool is_serving; /* The node serves data. Implies has_newest. */
+    /* Of the data in the store. The newest generation authenticates the records. */
+    struct adoption_standing standing;
+    bool is_complete; /* The node lacks no generation. */
+    bool is_serving;  /* The node serves data. Implies is_complete. */
     uint8_t incarnation[STORE_WRITER_BYTES];
-    uint64_t voter_set_number;
+    struct voter_set voters;
     uint64_t mono_ms;
     uint64_t unix_ms;
 };
@@ -38,14 +34,11 @@ struct admission {
     struct admission_cfg cfg;
     struct secret challenge_key;
     /* Only the reviewing thread uses these. */
-    struct admission_view reviewed;
     struct wallet candidate; /* Is admitted once `proof` is complete. */
     struct admission_proof proof;
 
     pthread_mutex_t mutex; /* Guards the rest. No other lock is taken while it is held. */
     struct approval_roll roll;
-    struct admission_gift gifts[GIFT_COUNT_MAX]; /* A ring. An unused slot has a count of 0. */
-    size_t gift_count;
     struct admission_summary summary;
     struct auth_bucket bucket; /* For ApprovalService. */
 };
@@ -55,7 +48,7 @@ struct admission {
 void admission_look(const struct admission *a, struct admission_view *out);
 /* Adds the member to the roll. `basis` is for the logs. */
 void admission_add(struct admission *a, const struct wallet *wallet,
-                   const uint8_t root[static KEYS_HASH_BYTES], const char *basis);
+                   const struct adoption_standing *standing, const char *basis);
 
 /* ---- records.c ---- */
 

@@ -32,7 +32,8 @@ static RC write_tag(const struct admission *a, const struct admission_view *view
                     const char *purpose, struct span message, struct writer *out) {
     uint8_t secret[KDF_MASTER_BYTES];
     uint8_t tag[TAG_BYTES];
-    ENSURE(view->has_newest && keys_ring_copy(a->cfg.shared->keys, view->newest, secret), AGAIN);
+    ENSURE(view->is_complete && keys_ring_copy(a->cfg.shared->keys, view->standing.newest, secret),
+           AGAIN);
     const struct hkdf in = { span_str(purpose), { secret, sizeof(secret) }, message };
     struct rc rc = hkdf(&in, tag, sizeof(tag));
     secret_wipe(secret, sizeof(secret));
@@ -53,7 +54,7 @@ static RC write_member_key(const struct admission *a, const struct admission_vie
 }
 
 static struct service_own own_of(const struct admission *a, const struct admission_view *view) {
-    return (struct service_own){ a->cfg.shared, view->root, view->unix_ms };
+    return (struct service_own){ a->cfg.shared, view->standing.root, view->unix_ms };
 }
 
 /* ---- Decisions ---- */
@@ -168,11 +169,12 @@ RC admission_ledger_read(const struct admission *a, const struct admission_view 
     }
     TRY(read_decisions(a, view, out));
     admission_look(a, &after);
-    ENSURE(after.is_serving && generation_hash_equal(after.newest, view->newest) &&
+    ENSURE(after.is_serving &&
+               generation_hash_equal(after.standing.newest, view->standing.newest) &&
                span_equal((struct span){ after.incarnation, STORE_WRITER_BYTES },
                           (struct span){ view->incarnation, STORE_WRITER_BYTES }),
            AGAIN);
-    out->rules.era = approval_era(after.voter_set_number);
+    out->rules.era = approval_era(&after.voters);
     out->rules.now_unix_s = after.unix_ms / 1000;
     return OK;
 }

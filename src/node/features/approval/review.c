@@ -4,7 +4,6 @@
  * everybody whom it admits, and admits approved code by itself. */
 #include "base/log.h"
 #include "features/approval/internal.h"
-#include "keys/generations.h"
 
 struct review {
     struct admission *admission;
@@ -15,30 +14,6 @@ struct review {
     bool has_candidate;
     struct wallet candidate; /* For the next review. */
 };
-
-/* Before a rotation the owner stops the instances that may be compromised. Listing one again must not bring it
- * back. No admission survives a switch to another branch. */
-static void forget_unlisted(struct admission *a, const struct admission_view *view,
-                            const struct registry_members *members) {
-    struct wallet listed[REGISTRY_MEMBER_COUNT_MAX];
-    if (!view->has_newest) {
-        return;
-    }
-    bool has_rotated = generation_hash_equal(view->root, a->reviewed.root) &&
-                       view->generation != a->reviewed.generation;
-    bool has_switched = has_rotated && !keys_generation_is_on_branch(
-                                           a->cfg.shared->keys, view->root, a->reviewed.newest);
-    a->reviewed = *view;
-    if (!has_rotated) {
-        return;
-    }
-    for (size_t i = 0; i < members->count; i++) {
-        listed[i] = members->at[i].wallet;
-    }
-    (void)pthread_mutex_lock(&a->mutex);
-    approval_roll_keep(&a->roll, view->root, listed, has_switched ? 0 : members->count);
-    (void)pthread_mutex_unlock(&a->mutex);
-}
 
 static void note_waiting(struct admission_summary *summary, const struct auth_instance *member,
                          const struct approval_evidence *evidence) {
@@ -64,7 +39,7 @@ static bool consider(struct review *r, const struct auth_instance *member) {
     approval_count(&r->ledger.rules, evidence.measurement, &tally);
     if (tally.approved_until_unix_s != 0) {
         if (r->is_proven && wallet_equal(&a->candidate, &member->wallet)) {
-            admission_add(a, &member->wallet, r->view.root, "approval");
+            admission_add(a, &member->wallet, &r->view.standing, "approval");
             return true;
         }
         r->has_candidate = true;
@@ -96,7 +71,7 @@ void admission_review(struct admission *admission, const struct wallet *self,
     }
     struct review r = { .admission = a, .summary.threshold = a->cfg.custodians->needed };
     admission_look(a, &r.view);
-    forget_unlisted(a, &r.view, members);
+    admission_take_gifts(a, r.view.standing.root);
     bool can_agree = admission_can_agree(a, &r.view, &why);
     r.is_proven = can_agree && admission_is_proven(a, &a->proof) &&
                   span_equal((struct span){ r.view.incarnation, STORE_WRITER_BYTES },
@@ -109,7 +84,7 @@ void admission_review(struct admission *admission, const struct wallet *self,
     for (size_t i = 0; i < members->count; i++) {
         const struct auth_instance *member = &members->at[i];
         if (!wallet_equal(&member->wallet, self) &&
-            (admission_admits(a, &member->wallet, r.view.root) || consider(&r, member))) {
+            (admission_admits(a, &member->wallet, r.view.standing.root) || consider(&r, member))) {
             r.summary.admitted_count++;
             admission_record(a, &r.view, &member->wallet);
         }

@@ -170,7 +170,8 @@ static RC list_out(const struct run *run, Novakms__V1__ListApprovalsResponse *ou
     out->threshold = cfg->custodians->needed;
     out->chain_id = cfg->shared->chain_id;
     TRY(bytes_out(arena, cfg->shared->kms_registry.bytes, WALLET_BYTES, &out->kms_registry));
-    TRY(bytes_out(arena, run->view.root, sizeof(run->view.root), &out->master_secret_hash));
+    TRY(bytes_out(arena, run->view.standing.root, sizeof(run->view.standing.root),
+                  &out->master_secret_hash));
     if (own.is_verified) {
         TRY(bytes_out(arena, own.measurement, sizeof(own.measurement), &out->own_measurement));
     }
@@ -247,7 +248,7 @@ static RC make_nonce(const struct run *run, struct span ticket,
     uint8_t bytes[TICKET_BYTES + KEYS_HASH_BYTES + STORE_WRITER_BYTES];
     struct writer info = { bytes, 0, sizeof(bytes) };
     TRY(write_span(&info, ticket));
-    TRY(write_span(&info, (struct span){ run->view.newest, KEYS_HASH_BYTES }));
+    TRY(write_span(&info, (struct span){ run->view.standing.newest, KEYS_HASH_BYTES }));
     TRY(write_span(&info, (struct span){ run->view.incarnation, STORE_WRITER_BYTES }));
     const struct hkdf in = { SPAN_LIT("nova-kms:approval:challenge:1"),
                              { key->ptr, key->len },
@@ -260,7 +261,7 @@ static RC seal_challenge(const struct run *run, struct span ticket, ProtobufCBin
     struct approval_claim claim = { .chain_id = cfg->shared->chain_id,
                                     .kms_registry = cfg->shared->kms_registry,
                                     .until_unix_s = run->decision.until_unix_s };
-    memcpy(claim.secret_hash, run->view.root, sizeof(claim.secret_hash));
+    memcpy(claim.secret_hash, run->view.standing.root, sizeof(claim.secret_hash));
     memcpy(claim.measurement, run->decision.measurement, sizeof(claim.measurement));
     /* The arena is wiped when the call ends. */
     uint8_t *plain = arena_take(run->call->arena, PLAIN_BYTES);

@@ -114,12 +114,19 @@ static enum service_outcome prepare(struct job *job) {
     return job->scratch != NULL ? SERVICE_ANSWERED : service_fail_internal(use->call, ERR(NOMEM));
 }
 
-/* A version above the newest was lost with a former record, and may have any later generation. An older
- * generation needs a selector: whoever knows that leaked secret could forge the ciphertext. */
+/* Returns true if the ciphertext's version was lost with a former record, and had a generation of its own. */
 static bool is_lost_version(const struct key_use *use, const struct named_key_id *header) {
-    return !use->has_selector && header->version > use->record.newest_version &&
-           header->generation > key_record_newest_generation(&use->record) &&
-           keys_apps_has_generation(use->worker->keys, header->generation);
+    const struct service_shared *shared = use->worker->shared;
+    struct adoption_history history;
+    if (use->has_selector || header->version <= use->record.newest_version) {
+        return false;
+    }
+    /* A development node does not notice its losses. */
+    const bool has_loss =
+        !shared->is_on_chain || key_use_may_have_lost(shared, use->call->now_unix_ms);
+    keys_apps_history(use->worker->keys, has_loss, &history);
+    return adoption_accepts_lost_version(&history, key_record_newest_generation(&use->record),
+                                         header->generation);
 }
 
 /* Sets *id to the version that a ciphertext names. Returns false, with *why, if it must not be used. */

@@ -202,13 +202,11 @@ static enum service_outcome check_same(const struct key_use *use,
     return check_expected(use, in, generation);
 }
 
-/* Returns true if a new version may have existed as another key. A lost version had this generation or any later
- * one. The record's times prove nothing: it may have been created again, or rotated only part of the way, since
- * the loss. */
 static bool may_reuse_number(const struct service_worker *worker, uint64_t now_unix_ms,
                              uint32_t generation) {
-    return key_use_may_have_lost(worker->shared, now_unix_ms) &&
-           keys_apps_has_later(worker->keys, generation);
+    struct adoption_history history;
+    keys_apps_history(worker->keys, key_use_may_have_lost(worker->shared, now_unix_ms), &history);
+    return adoption_may_reuse_version(&history, generation);
 }
 
 /* Settles the generation of a key that has no record. */

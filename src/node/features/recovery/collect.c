@@ -171,7 +171,7 @@ static void log_given(const struct recovery *r, uint32_t number, uint32_t genera
     }
 }
 
-static bool explain_join(struct rc rc, struct status *why) {
+static bool explain_join(struct rc rc, bool requires_approval, struct status *why) {
     if (rc.err == E_BAD_AUTH) {
         status_set(
             why, STATUS_FAILED_PRECONDITION,
@@ -181,7 +181,9 @@ static bool explain_join(struct rc rc, struct status *why) {
         status_set(why, STATUS_FAILED_PRECONDITION,
                    "the shares' generation does not descend from this node's newest or pinned "
                    "generation; submit newer shares. Another branch needs a threshold of this "
-                   "build's custodians, and a build whose pin allows it");
+                   "build's custodians%s",
+                   requires_approval ? ". With approval on, its newest needs a new node too"
+                                     : ", and a build whose pin allows it");
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,
                    "the node has kept the share but could not use it (%s); submit it again",
@@ -217,7 +219,7 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
     struct rc rc = keep(r, submission, &text, out);
     log_given(r, submission->number, text.generation, out);
     recovery_tell(r);
-    return explain_join(rc, why);
+    return explain_join(rc, r->cfg.admission != NULL, why);
 }
 
 bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,

@@ -27,7 +27,7 @@ static uint64_t max_of(uint64_t a, uint64_t b) {
 /* Passes the confirmed entries to a root's state. From the first entry that descends from the root, members
  * need the contract. Returns false if the state cannot be created. */
 static bool apply(const struct rotator *self, const uint8_t *root,
-                  const struct generation_list *confirmed) {
+                  const struct generation_list *confirmed, uint64_t fresh_until_ms) {
     const struct service_shared *shared = self->cfg.shared;
     if (span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
         return true;
@@ -43,6 +43,7 @@ static bool apply(const struct rotator *self, const uint8_t *root,
     }
     if (confirmed != NULL) {
         rotation_note_chain(r, confirmed);
+        r->fresh_until_ms = fresh_until_ms;
         r->served_count = service_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
@@ -50,16 +51,16 @@ static bool apply(const struct rotator *self, const uint8_t *root,
 }
 
 static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t *awaited,
-                        struct status *why) {
-    if (!apply(self, root, NULL) ||
-        !apply(self, awaited, NULL)) { /* States must predate the read. */
+                        uint64_t fresh_until_ms, struct status *why) {
+    if (!apply(self, root, NULL, 0) ||
+        !apply(self, awaited, NULL, 0)) { /* States must predate the read. */
         return FAIL(why, NOMEM, "this node has no space for another master secret; restart it");
     }
     TRY(chain_read_generations(self->chain, &self->seen, why));
     self->confirmed = self->seen.latest;
     self->confirmed.count = self->seen.confirmed_count;
-    (void)apply(self, root, &self->confirmed);
-    (void)apply(self, awaited, &self->confirmed);
+    (void)apply(self, root, &self->confirmed, fresh_until_ms);
+    (void)apply(self, awaited, &self->confirmed, fresh_until_ms);
     return OK;
 }
 
@@ -71,7 +72,8 @@ static void locked_read(struct rotator *self) {
     memcpy(root, self->root, sizeof(root));
     memcpy(awaited, self->awaited, sizeof(awaited));
     (void)pthread_mutex_unlock(&self->mutex);
-    const struct rc rc = read_contract(self, root, awaited, &why);
+    const uint64_t fresh_until_ms = clock_mono_ms() + self->network.fresh_ms;
+    const struct rc rc = read_contract(self, root, awaited, fresh_until_ms, &why);
     self->read_at_ms = clock_mono_ms();
     self->rest_ms = chain_take_rest_ms(self->chain);
     (void)pthread_mutex_lock(&self->mutex);
@@ -85,8 +87,9 @@ static void locked_read(struct rotator *self) {
         LOG_LIMITED(WARN, "rotation.contract", "reason=\"%s\"", why.text);
     }
     self->failure = why;
-    self->is_awaited_read =
-        self->is_awaited_read || (rc.err == E_OK && generation_hash_equal(awaited, self->awaited));
+    if (rc.err == E_OK && generation_hash_equal(awaited, self->awaited)) {
+        self->awaited_until_ms = fresh_until_ms;
+    }
     self->answered_count = asked_count;
     self->has_news = true;
     (void)pthread_cond_broadcast(&self->changed);

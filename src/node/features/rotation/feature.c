@@ -23,7 +23,13 @@ static RC init_cb(struct feature_env *env, void **state) {
         return FAIL(env->why, BAD_CONFIG,
                     "PINNED_GENERATION_HASH needs a node on chain with KMS_GENERATIONS_ADDRESS");
     }
-    keys_generation_pin(env->shared.keys, pin);
+    struct keys_generation_policy policy = {
+        .requires_approval =
+            env->cfg->is_on_chain && env->cfg->config->custodians.requires_approval,
+        .has_contract = !wallet_is_zero(&env->shared.kms_generations),
+    };
+    memcpy(policy.pin, pin, sizeof(policy.pin));
+    keys_generation_set_policy(env->shared.keys, &policy);
     struct rotator_cfg cfg = {
         .shared = &env->shared,
         .status = env->status,
@@ -56,6 +62,7 @@ static RC start_cb(struct feature_env *env, void *state) {
         .chain = config_chain(config, env->cfg->chain_stop),
         .odyn_url = config->odyn_url,
         .tick_ms = (uint32_t)config->tick_s * 1000,
+        .fresh_ms = (config->tick_s + config->registry_cache_ttl_s) * 1000,
     };
     return rotator_start(state, &network, env->why);
 }

@@ -58,7 +58,8 @@ struct rotator {
     uint8_t root[KEYS_HASH_BYTES];    /* In use; zero: none. */
     uint8_t awaited[KEYS_HASH_BYTES]; /* The confirmed masterSecretHash. */
     bool has_awaited;
-    bool is_awaited_read; /* The contract has been read since `awaited` was set. */
+    uint64_t
+        awaited_until_ms; /* Its read of the contract is recent until then; 0: there is none. */
     /* A read is due at once while asked_count exceeds answered_count. */
     uint64_t asked_count;
     uint64_t answered_count;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/threads.h"
@@ -123,9 +124,11 @@ RC rotator_confirm_root(struct rotator *self, const uint8_t hash[static KEYS_HAS
     if (!self->has_awaited || !generation_hash_equal(self->awaited, hash)) {
         memcpy(self->awaited, hash, sizeof(self->awaited));
         self->has_awaited = true;
-        self->is_awaited_read = false;
+        self->awaited_until_ms = 0;
     }
-    if (!self->is_awaited_read) {
+    /* A serving node may rely on an old read. A joiner could be handed a secret that was retired since. */
+    const uint64_t read_after_ms = generation_hash_equal(self->root, hash) ? 0 : clock_mono_ms();
+    if (self->awaited_until_ms <= read_after_ms) {
         locked_ask_read(self);
         const uint64_t ticket = self->asked_count;
         while (self->answered_count < ticket && !self->is_stopping) {
@@ -133,7 +136,7 @@ RC rotator_confirm_root(struct rotator *self, const uint8_t hash[static KEYS_HAS
         }
     }
     struct rc rc = OK;
-    if (!self->is_awaited_read) {
+    if (self->awaited_until_ms <= read_after_ms) {
         rc = FAIL(why, UNAVAILABLE, "%s",
                   self->is_stopping ? "the node is stopping" : self->failure.text);
     }

@@ -45,7 +45,8 @@ struct rotator_network {
     struct registry_service *registry;
     struct registry_chain_cfg chain; /* Set its stop flag before rotator_stop. */
     const char *odyn_url;
-    uint32_t tick_ms; /* Between reads of the contract while no rotation is in progress. */
+    uint32_t tick_ms;  /* Between reads of the contract while no rotation is in progress. */
+    uint64_t fresh_ms; /* A read shows for this long that the newest generation is not retired. */
 };
 /* Starts the thread if the node has the contract. BAD_CONFIG with *why, NOMEM. */
 RC rotator_start(struct rotator *self, const struct rotator_network *network, struct status *why);
@@ -53,9 +54,9 @@ RC rotator_start(struct rotator *self, const struct rotator_network *network, st
  * and a rotator that was not started. */
 void rotator_stop(struct rotator *self);
 
-/* Call it with each confirmed masterSecretHash, which may be zero, before the node acts on that hash. For a
- * new hash it blocks until the contract has been read, so that the node knows whether that secret was
- * rotated. UNAVAILABLE with *why if the read fails. */
+/* Call it with each confirmed masterSecretHash, which may be zero, before the node acts on that hash. Unless
+ * the node uses that secret, it blocks until there is a recent read of the contract, so that the node knows whether
+ * the secret was rotated. UNAVAILABLE with *why if the read fails. */
 RC rotator_confirm_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_BYTES],
                         struct status *why);
 /* Call it before the node uses another master secret. reason_cb has run for that secret when it returns. */

@@ -146,12 +146,14 @@ static void test_a_challenge_is_used_once(void **state) {
 
 static void test_a_lost_majority_voids_approvals(void **state) {
     (void)state;
-    ledger.era = approval_era(2);
+    ledger.era = approval_era(&(struct voter_set){ .number = 2 });
     decide(ALICE, NEW_CODE, 2000);
     decide(BOB, NEW_CODE, 2000);
-    ledger.era = approval_era(0xffff);
+    ledger.era = approval_era(&(struct voter_set){ .number = 0xffff });
     assert_int_equal(approved_until(NEW_CODE), 2000);
-    ledger.era = approval_era(0x10000);
+    ledger.era = approval_era(&(struct voter_set){ .number = 0x10000 });
+    assert_int_equal(approved_until(NEW_CODE), 0);
+    ledger.era = approval_era(&(struct voter_set){ .number = 2, .lineage = 77 });
     assert_int_equal(approved_until(NEW_CODE), 0);
 }
 
@@ -250,25 +252,22 @@ static void test_give(void **state) {
     }
 }
 
-static void test_the_newest_secret_descends_from_the_root(void **state) {
+static void test_decisions_need_voters_and_authority(void **state) {
     (void)state;
-    static struct generation_list chain;
-    const uint8_t root[GENERATION_HASH_BYTES] = { 1 };
-    assert_int_equal(approval_newest_secret(&chain, root)[0], 1);
-    chain.at[chain.count++] = (struct generation_entry){ 1, { 2 }, { 1 }, { 0 } };
-    chain.at[chain.count++] = (struct generation_entry){ 2, { 8 }, { 9 }, { 0 } };
-    assert_int_equal(approval_newest_secret(&chain, root)[0], 2);
-    chain.at[chain.count++] = (struct generation_entry){ 3, { 3 }, { 2 }, { 0 } };
-    chain.at[chain.count++] = (struct generation_entry){ 4, { 7 }, { 8 }, { 0 } };
-    assert_int_equal(approval_newest_secret(&chain, root)[0], 3);
-    chain.at[chain.count++] = (struct generation_entry){ 5, { 1 }, { 3 }, { 0 } };
-    assert_int_equal(approval_newest_secret(&chain, root)[0], 3);
+    const struct adoption_standing newest = { .has_authority = true };
+    const struct adoption_standing retired = { .generation = 3 };
+    const struct voter_set set = { .number = 2 };
+    struct status why = { 0 };
+    assert_true(approval_may_decide(&newest, &set, &why));
+    assert_false(approval_may_decide(&newest, &(struct voter_set){ 0 }, &why));
+    assert_false(approval_may_decide(&retired, &set, &why));
+    assert_non_null(strstr(why.text, "generation 3 is the newest"));
 }
 
 /* ---- The roll ---- */
 
-static const uint8_t ours[GENERATION_HASH_BYTES] = { 1 };
-static const uint8_t theirs[GENERATION_HASH_BYTES] = { 2 };
+static const struct approval_scope ours = { { 1 }, 1 };
+static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true };
 
 static struct wallet member(uint32_t number) {
     struct wallet wallet = { 0 };
@@ -276,49 +275,64 @@ static struct wallet member(uint32_t number) {
     return wallet;
 }
 
-static bool add(uint32_t number, const uint8_t *root) {
+static bool add(uint32_t number, const struct approval_scope *scope) {
     const struct wallet wallet = member(number);
-    return approval_roll_add(&roll, &wallet, root);
+    return approval_roll_add(&roll, &wallet, scope);
 }
 
-static bool has(uint32_t number, const uint8_t *root) {
+static bool has(uint32_t number, const struct approval_scope *scope) {
     const struct wallet wallet = member(number);
-    return approval_roll_has(&roll, &wallet, root);
+    return approval_roll_has(&roll, &wallet, scope);
 }
 
-static void test_an_admission_belongs_to_one_root(void **state) {
+static void test_an_admission_belongs_to_one_generation(void **state) {
     (void)state;
-    struct wallet listed[2];
-    assert_true(add(1, theirs));
-    assert_false(add(1, theirs));
-    assert_false(has(1, ours));
+    const struct approval_scope foreign = { { 2 }, 1 };
+    const struct approval_scope retired = { { 1 }, 0 };
+    struct wallet listed[REPLICA_MEMBER_COUNT_MAX];
+    assert_true(add(1, &foreign) && add(1, &retired));
+    assert_false(add(1, &foreign));
+    assert_false(has(1, &ours));
     assert_true(has(1, NULL));
     assert_false(has(2, NULL));
-    assert_int_equal(approval_roll_list(&roll, ours, listed, 2), 0);
-    assert_true(add(2, ours) && add(3, ours) && add(4, ours) && has(2, ours));
-    const struct wallet recent[] = { member(2), member(4) };
-    assert_int_equal(approval_roll_list(&roll, ours, listed, 2), 2);
+    assert_true(add(2, &ours) && add(3, &ours) && has(2, &ours));
+    const struct wallet recent[] = { member(2), member(3) };
+    assert_int_equal(approval_roll_list(&roll, &standing, standing.newest, listed), 2);
     assert_memory_equal(listed, recent, sizeof(recent));
-    approval_roll_keep(&roll, ours, recent, 2);
-    assert_true(has(1, theirs) && has(2, ours) && has(4, ours));
-    assert_false(has(3, ours));
+    assert_int_equal(approval_roll_list(&roll, &standing, standing.root, listed), 0);
+}
+
+static void test_only_a_gift_of_the_newest_generation_counts(void **state) {
+    (void)state;
+    static struct approval_gift gift = { .root = { 1 }, .hash = { 1 }, .count = 1 };
+    static struct approval_gift taken;
+    struct adoption_standing stale = standing;
+    stale.has_authority = false;
+    approval_roll_note_gift(&roll, &gift);
+    assert_false(approval_roll_take_gift(&roll, &standing, &taken));
+    gift.hash[0] = 5;
+    approval_roll_note_gift(&roll, &gift);
+    assert_false(approval_roll_take_gift(&roll, &stale, &taken));
+    assert_true(approval_roll_take_gift(&roll, &standing, &taken));
+    assert_int_equal(taken.hash[0], 5);
+    assert_false(approval_roll_take_gift(&roll, &standing, &taken));
 }
 
 static void test_a_full_roll_keeps_the_members_in_use(void **state) {
     (void)state;
     for (uint32_t i = 0; i < APPROVAL_ROLL_COUNT_MAX; i++) {
-        assert_true(add(i, ours));
+        assert_true(add(i, &ours));
     }
-    assert_true(has(0, ours));
-    assert_true(add(APPROVAL_ROLL_COUNT_MAX, ours));
-    assert_true(has(0, ours) && has(2, ours) && has(APPROVAL_ROLL_COUNT_MAX, ours));
-    assert_false(has(1, ours));
+    assert_true(has(0, &ours));
+    assert_true(add(APPROVAL_ROLL_COUNT_MAX, &ours));
+    assert_true(has(0, &ours) && has(2, &ours) && has(APPROVAL_ROLL_COUNT_MAX, &ours));
+    assert_false(has(1, &ours));
 }
 
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
 
 int main(void) {
-    struct CMUnitTest tests[13 + TEST_ROWS(rows)] = {
+    struct CMUnitTest tests[14 + TEST_ROWS(rows)] = {
         TEST(test_a_threshold_of_different_listed_custodians_approves),
         TEST(test_an_approval_expires),
         TEST(test_a_withdrawal_concerns_one_custodian_and_one_measurement),
@@ -329,11 +343,12 @@ int main(void) {
         TEST(test_a_custodian_at_the_limit_can_still_withdraw),
         TEST(test_each_approved_measurement_is_listed_once),
         TEST(test_a_decision_is_written_and_read),
-        TEST(test_the_newest_secret_descends_from_the_root),
-        TEST(test_an_admission_belongs_to_one_root),
+        TEST(test_decisions_need_voters_and_authority),
+        TEST(test_only_a_gift_of_the_newest_generation_counts),
+        TEST(test_an_admission_belongs_to_one_generation),
         TEST(test_a_full_roll_keeps_the_members_in_use),
     };
-    size_t count = 13;
+    size_t count = 14;
     TEST_ADD_ROWS(tests, count, test_give, rows);
     return cmocka_run_group_tests_name("approval", tests, NULL, NULL);
 }

@@ -191,6 +191,26 @@ static void test_no_former_secret_gives_way_to_another(void **state) {
     assert_state(&w, BOOTSTRAP_SERVING);
 }
 
+static void test_with_approval_a_node_keeps_its_secret(void **state) {
+    (void)state;
+    struct world w;
+    serve(&w);
+    w.b.cfg.requires_approval = true;
+    const unsigned fetched = w.started[BOOTSTRAP_FETCH];
+    set_hash(&w, hash_of(8));
+    assert_reason(&w, "a node keeps its secret");
+    w.membership.other_count = 1;
+    w.peers = (struct bootstrap_peers){
+        .reached_count = 1, .holder_count = 1, .offer = hash_of(8), .is_former = true
+    };
+    set_hash(&w, hash_of(0));
+    settle(&w, BOOTSTRAP_HOLDER_TICKS * TICK_MS);
+    assert_true(bootstrap_hash_equal(&w.last[BOOTSTRAP_SEND_TX].hash, &w.held));
+    set_hash(&w, hash_of(5));
+    assert_state(&w, BOOTSTRAP_SERVING);
+    assert_int_equal(w.started[BOOTSTRAP_FETCH], fetched);
+}
+
 int main(void) {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_secret_is_with_a_second_member_before_its_hash_is_sent),
@@ -202,6 +222,7 @@ int main(void) {
         cmocka_unit_test(test_a_newcomer_erases_no_secret),
         cmocka_unit_test(test_a_former_secret_of_others_goes_first),
         cmocka_unit_test(test_an_unavailable_former_secret_blocks_no_node),
+        cmocka_unit_test(test_with_approval_a_node_keeps_its_secret),
         cmocka_unit_test(test_no_former_secret_gives_way_to_another),
     };
     return cmocka_run_group_tests_name("bootstrap_kept", tests, NULL, NULL);

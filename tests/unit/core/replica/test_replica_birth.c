@@ -115,7 +115,7 @@ static void take_secret(struct cluster *c, size_t idx, size_t giver_idx) {
     struct replica_now now = now_of(giver);
     struct replica_state state;
     replica_giver_state(giver->replica, giver->store, fixture_hash, &now, &state);
-    replica_note_giver(c->nodes[idx].replica, &state, &now);
+    replica_note_giver(c->nodes[idx].replica, fixture_hash, &state, &now);
 }
 
 /* The founder relies on it, whatever the settings of the others are, and whoever gave them the secret. */

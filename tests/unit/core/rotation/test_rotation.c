@@ -325,6 +325,54 @@ static void append_child(size_t secret, size_t parent) {
     chain.count++;
 }
 
+static bool has_authority(const struct node *node, uint64_t now_ms) {
+    struct adoption_standing standing;
+    rotation_standing(&node->r, now_ms, &standing);
+    return adoption_has_authority(&standing, standing.newest);
+}
+
+static void test_authority_needs_a_recent_read_without_a_later_entry(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    a.r.fresh_until_ms = 100;
+    assert_true(has_authority(&a, 99));
+    assert_false(has_authority(&a, 100));
+    append_child(2, 9); /* Of another cluster. */
+    append_child(0, 1); /* It repeats the root. */
+    rotation_note_chain(&a.r, &chain);
+    assert_true(has_authority(&a, 99));
+    append_child(3, 0);
+    rotation_note_chain(&a.r, &chain);
+    assert_ok(rotation_skip(&a.r, 4, hashes[3], &why));
+    assert_false(has_authority(&a, 99));
+    rotation_pin(&a.r, hashes[1]);
+    assert_true(has_authority(&a, 99));
+}
+
+static void test_with_approval_a_branch_is_only_detached_and_only_by_custodians(void **state) {
+    (void)state;
+    struct adoption_history history;
+    a.r.requires_approval = true;
+    rotate(&a, 1);
+    append_child(2, 0);
+    rotation_note_chain(&a.r, &chain);
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
+    assert_ok(rotation_skip(&a.r, 2, hashes[2], &why));
+    rotate(&a, 3);
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_first_detached(&a.r), 2);
+
+    rotation_history(&a.r, true, &history);
+    assert_true(adoption_accepts_lost_version(&history, 1, 3));
+    assert_false(adoption_accepts_lost_version(&history, 1, 2));
+    assert_false(adoption_accepts_lost_version(&history, 1, 0));
+    assert_false(adoption_accepts_lost_version(&history, 1, GENERATION_MAX + 1));
+    rotation_history(&a.r, false, &history);
+    assert_false(adoption_accepts_lost_version(&history, 1, 3));
+}
+
 static void test_a_sibling_that_arrived_early_is_dropped(void **state) {
     (void)state;
     assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
@@ -395,6 +443,9 @@ int main(void) {
         cmocka_unit_test_setup(test_rotation_before_the_adoption, setup),
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
+        cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
+        cmocka_unit_test_setup(test_with_approval_a_branch_is_only_detached_and_only_by_custodians,
+                               setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
         cmocka_unit_test_setup(test_pin, setup),
