@@ -15,8 +15,10 @@ struct adoption_standing {
     uint8_t root[GENERATION_HASH_BYTES]; /* Zero: the node has no secret. */
     uint8_t newest[GENERATION_HASH_BYTES];
     uint32_t generation;
-    /* A recent read of the chain shows no later entry of this cluster. Without that, the generation may be retired,
-     * even if the owner has skipped the later entries. */
+    /* A recent read of the chain shows no child of it. Otherwise it may be retired, even if the owner has skipped
+     * the child. */
+    bool is_current;
+    /* It is current, and no other branch that the build's pin allows has a later entry. */
     bool has_authority;
 };
 

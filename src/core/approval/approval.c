@@ -58,14 +58,14 @@ bool approval_may_decide(const struct adoption_standing *standing, const struct 
         return false;
     }
     /* A rotation voids approvals, and a withdrawal under a retired generation would reach no later one. */
-    if (!standing->has_authority) {
+    if (!standing->is_current) {
         status_set(why, STATUS_UNAVAILABLE,
                    "this node cannot tell that generation %" PRIu32
                    " is the newest: KMSGenerations "
                    "has a later entry, or cannot be read; see `novakmsctl rotate --status`",
                    standing->generation);
     }
-    return standing->has_authority;
+    return standing->is_current;
 }
 
 /* ---- Counting ---- */

@@ -9,7 +9,7 @@
  *    requested. Any other withdrawal voids it. A delayed or replayed approval therefore never undoes a withdrawal.
  *  - An approval names the *era* of the voter set, which includes its random lineage. A new era begins with every
  *    set that is founded, because a withdrawal may have been lost with the former voters.
- *  - Decisions are made and used only under a generation that has authority.
+ *  - Decisions are made and used only under a generation that is current.
  *  - A node counts only the custodians on its own list, each once, against its own threshold.
  *  - A secret goes to verified code with the giver's own measurement. Other code needs an approval, and gets only
  *    the secret under which it was approved. */

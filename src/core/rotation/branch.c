@@ -38,9 +38,9 @@ bool rotation_has_pin(const struct rotation *r) {
     return descends(&r->own, rotation_report_newest(&r->own), r->pin);
 }
 
-/* Returns the hash of the chain's last entry that claims to descend from the pin, or else the pin. */
-static const uint8_t *newest_on_chain(const struct rotation *r) {
-    const uint8_t *descendants[GENERATION_MAX + 1] = { r->pin };
+/* Returns the hash of the chain's last entry that claims to descend from `hash`, or else `hash`. */
+static const uint8_t *last_descendant(const struct rotation *r, const uint8_t *hash) {
+    const uint8_t *descendants[GENERATION_MAX + 1] = { hash };
     size_t count = 1;
     for (size_t i = 0; i < r->chain.count; i++) {
         const struct generation_entry *entry = &r->chain.at[i];
@@ -62,9 +62,11 @@ void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoptio
     memcpy(out->root, r->own.root, sizeof(out->root));
     memcpy(out->newest, rotation_report_newest(&r->own), sizeof(out->newest));
     /* The owner can append any hash, so only a secret that this node uses counts. */
-    out->has_authority = now_ms < r->fresh_until_ms && r->heard_newest <= out->generation &&
-                         rotation_has_pin(r) &&
-                         generation_hash_equal(out->newest, newest_on_chain(r));
+    out->is_current = now_ms < r->fresh_until_ms && r->heard_newest <= out->generation &&
+                      rotation_has_pin(r) &&
+                      generation_hash_equal(out->newest, last_descendant(r, out->newest));
+    out->has_authority =
+        out->is_current && generation_hash_equal(out->newest, last_descendant(r, r->pin));
 }
 
 void rotation_history(const struct rotation *r, bool has_loss, struct adoption_history *out) {

@@ -151,7 +151,8 @@ void keys_generation_standing(struct keys_ring *ring, const uint8_t root[static 
         (void)pthread_mutex_unlock(&ring->rotation_mutex);
     }
     if (!ring->policy.has_contract) {
-        out->has_authority = !span_is_zero((struct span){ root, KEYS_HASH_BYTES });
+        out->is_current = !span_is_zero((struct span){ root, KEYS_HASH_BYTES });
+        out->has_authority = out->is_current;
     }
 }
 

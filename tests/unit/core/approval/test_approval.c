@@ -254,7 +254,7 @@ static void test_give(void **state) {
 
 static void test_decisions_need_voters_and_authority(void **state) {
     (void)state;
-    const struct adoption_standing newest = { .has_authority = true };
+    const struct adoption_standing newest = { .is_current = true };
     const struct adoption_standing retired = { .generation = 3 };
     const struct voter_set set = { .number = 2 };
     struct status why = { 0 };
@@ -267,7 +267,7 @@ static void test_decisions_need_voters_and_authority(void **state) {
 /* ---- The roll ---- */
 
 static const struct approval_scope ours = { { 1 }, 1 };
-static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true };
+static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true, true };
 
 static struct wallet member(uint32_t number) {
     struct wallet wallet = { 0 };

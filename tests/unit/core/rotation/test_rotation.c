@@ -345,8 +345,15 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     rotation_note_chain(&a.r, &chain);
     assert_ok(rotation_skip(&a.r, 4, hashes[3], &why));
     assert_false(has_authority(&a, 99));
+    struct adoption_standing standing;
+    rotation_standing(&a.r, 99, &standing);
+    assert_true(standing.is_current);
     rotation_pin(&a.r, hashes[1]);
     assert_true(has_authority(&a, 99));
+    append_child(4, 1);
+    rotation_note_chain(&a.r, &chain);
+    rotation_standing(&a.r, 99, &standing);
+    assert_false(standing.is_current || standing.has_authority);
 }
 
 static void test_with_approval_a_branch_is_only_detached_and_only_by_custodians(void **state) {
