@@ -471,35 +471,21 @@ def set_hash(cluster: Cluster, sender: str, secret_hash: bytes) -> None:
     chain.confirm(sent)
 
 
-def test_whoever_supplies_another_secret_gets_nothing_of_the_former_one(world: World) -> None:
+def test_a_node_keeps_its_secret_while_the_hash_names_another(world: World) -> None:
     cluster, secret = world.cluster, os.urandom(32)
-    first = cluster.numbers[0]
-
-    def await_secret(secret_hash: bytes) -> None:
-        eventually("the nodes switch", lambda: all(
-            call(cluster, number, "NodeService/GetStatus").master_secret_hash == secret_hash
-            for number in cluster.numbers), every_s=0.2)
-
     cluster.net.enroll_version(KMS_APP_ID)
     with world.intruder(world.version_count()) as intruder:
-        intruder.hash = keccak256(secret)
         intruder.offer(secret)
-        set_hash(cluster, intruder.node["wallet"], intruder.hash)
-        await_secret(intruder.hash)
-        eventually("it is admitted under its own secret", lambda: "Pull" in intruder.other_calls)
-        own_hash, intruder.hash = intruder.hash, world.hash
+        set_hash(cluster, intruder.node["wallet"], keccak256(secret))
+        eventually("the nodes leave service", lambda: all(
+            "a node keeps its secret" in (cluster.net.unready(cluster.node(number)) or "")
+            for number in cluster.numbers), every_s=0.2)
         for number in cluster.numbers:
-            await_refusal(intruder, number, world.hash, "a secret that is not in use")
+            await_refusal(intruder, number, world.hash, "cannot confirm an approval")
             assert_shut_out(intruder, number)
         set_hash(cluster, intruder.node["wallet"], world.hash)
-        await_secret(world.hash)
         for number in cluster.numbers:
+            cluster.await_ready(number)
+            assert cluster.value(number, b"kept") == b"value"
             assert_shut_out(intruder, number)
-            with pytest.raises(CallError):
-                intruder.fetch(number, world.hash)
-        intruder.hash = own_hash
-        with pytest.raises(CallError) as caught:
-            intruder.call(first, "Pull")
-        assert caught.value.code in (FAILED_PRECONDITION, PERMISSION_DENIED)
-    eventually("the nodes admit each other again", lambda: cluster.page(first)["approval"][
-        "admitted_count"] == len(cluster.numbers) - 1, every_s=0.2)
+        assert "Pull" not in intruder.other_calls

@@ -159,19 +159,35 @@ def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) ->
     assert len(keys) == 1
 
 
-def test_a_threshold_of_custodians_switches_a_node(attack: Attack, tmp_path: pathlib.Path) -> None:
-    """Custodian 1 has submitted a share in the first test. Another node lacks no generation."""
+def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
+                                                                tmp_path: pathlib.Path) -> None:
+    """Custodian 1 has submitted a share to node 1 in the first test. Another node lacks no generation."""
+    cluster = attack.cluster
     user, pinned = User(attack, tmp_path, 2), ("--measurement", attack.measurement(1))
     user.shares.mkdir()
     subprocess.run(["age", "-r", attack.custodians.recipients[2], "-o", user.shares / "share-2.age"],
                    input=attack.secret, check=True)
     (user.shares / "share-2.txt").write_text(attack.text(2))
-    complete = call(attack.cluster, 1, "RecoveryService/GetRecovery")
+    complete = call(cluster, 1, "RecoveryService/GetRecovery")
     complete.generations.newest, complete.generations.missing = 2, 0
     with attack.intruder(1) as other:
         other.handlers = {**attack.relays("NodeService/GetStatus"), "GetRecovery": lambda _: complete}
         assert "--switch-branch" in user.give(*pinned, code=4).stderr
-        assert attack.held(1) == [1]
-        user.give(*pinned, "--switch-branch")
-    state = attack.state(1)
+        assert "start a new node" in user.give(*pinned, "--switch-branch", code=None).stderr
+    assert attack.held(1) == [1]
+
+    for number in list(cluster.numbers):
+        cluster.net.remove_node(cluster.node(number))
+    node = cluster.net.add_nodes(version=1)[0]
+    eventually("the node waits", lambda: "custodians" in (cluster.net.unready(node) or ""), every_s=0.2)
+    for number in 1, 2:
+        share, = (attack.custodians.directory / str(number)).glob("*-generation-1-*.age")
+        User(attack, tmp_path / str(number), number).run(
+            "recovery", "give", share, "--yes", "--identity", attack.custodians.key(number),
+            *user.witnesses, *pinned)
+    eventually("it lacks generation 2", lambda: "waiting for generation 2" in (
+        cluster.net.unready(node) or ""), every_s=0.2)
+    attack.give(node["number"], 1, custodian=1)
+    user.give(*pinned, "--switch-branch")
+    state = attack.state(node["number"])
     assert (state.newest_generation, state.detached_generation) == (2, 1)

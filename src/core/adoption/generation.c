@@ -12,9 +12,10 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
     if (offer->is_from_other_branch) {
         return ADOPTION_REFUSE;
     }
-    /* With approval on a node never leaves its branch: it would bring along an attacker's records and voters. */
+    /* A node that was deceived would bring an attacker's records and voters along to the other branch. */
+    const bool may_leave = !offer->requires_approval || offer->is_newest_vouched;
     if (offer->place == ADOPTION_PLACE_BRANCH &&
-        (source != ADOPTION_FROM_CUSTODIANS || offer->requires_approval)) {
+        !(source == ADOPTION_FROM_CUSTODIANS && may_leave)) {
         return ADOPTION_REFUSE;
     }
     if (offer->place == ADOPTION_PLACE_OLDER && offer->requires_approval &&

@@ -90,6 +90,8 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
                                      const struct rotation_report *member) {
     const struct rotation_report *table = member != NULL ? member : &r->own;
     const uint8_t *hash = held->entry.hash;
+    const struct rotation_held *newest =
+        rotation_report_holds(&r->own, rotation_report_newest(&r->own));
     struct adoption_generation offer = {
         .source = member != NULL ? member->source : held->source,
         .place = ADOPTION_PLACE_BRANCH,
@@ -100,6 +102,7 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
         .lacks_pin = !descends(table, hash, r->pin) && !descends(&r->own, r->pin, hash),
         .is_from_other_branch = member != NULL && !rotation_shares_branch(r, member),
         .requires_approval = r->requires_approval,
+        .is_newest_vouched = newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS,
     };
     if (descends(table, hash, rotation_report_newest(&r->own))) {
         offer.place = ADOPTION_PLACE_DESCENDANT;

@@ -148,7 +148,7 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
         struct rotation_held *ours = rotation_find(r, theirs->entry.hash);
         if (ours != NULL && generation_entry_equal(&ours->entry, &theirs->entry)) {
             ours->is_provisional = false;
-            ours->source = member->source;
+            ours->source = ours->source == ADOPTION_FROM_CUSTODIANS ? ours->source : member->source;
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }

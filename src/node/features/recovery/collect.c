@@ -182,7 +182,7 @@ static bool explain_join(struct rc rc, bool requires_approval, struct status *wh
                    "the shares' generation does not descend from this node's newest or pinned "
                    "generation; submit newer shares. Another branch needs a threshold of this "
                    "build's custodians%s",
-                   requires_approval ? ". With approval on, its newest needs a new node too"
+                   requires_approval ? "; with approval on, start a new node for it"
                                      : ", and a build whose pin allows it");
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,

@@ -356,7 +356,7 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     assert_false(standing.is_current || standing.has_authority);
 }
 
-static void test_with_approval_a_branch_is_only_detached_and_only_by_custodians(void **state) {
+static void test_branches_with_approval(void **state) {
     (void)state;
     struct adoption_history history;
     a.r.requires_approval = true;
@@ -364,6 +364,12 @@ static void test_with_approval_a_branch_is_only_detached_and_only_by_custodians(
     append_child(2, 0);
     rotation_note_chain(&a.r, &chain);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
+    b.r.requires_approval = true; /* It recovers both branches. */
+    for (size_t i = 1; i <= 2; i++) {
+        assert_ok(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[i]));
+        rotation_note_chain(&b.r, &chain);
+        assert_int_equal(rotation_newest(&b.r), i);
+    }
     assert_ok(rotation_skip(&a.r, 2, hashes[2], &why));
     rotate(&a, 3);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
@@ -451,8 +457,7 @@ int main(void) {
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
-        cmocka_unit_test_setup(test_with_approval_a_branch_is_only_detached_and_only_by_custodians,
-                               setup),
+        cmocka_unit_test_setup(test_branches_with_approval, setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
         cmocka_unit_test_setup(test_pin, setup),
