@@ -41,7 +41,7 @@ OPTIONS = {
     "secret set": f"{CALLER} {OWNER} env-file file format salt skip-attestation",
     "secret list": f"{CALLER} {OWNER}",
     "secret delete": f"{CALLER} {OWNER}",
-    "doctor": CHECKS,
+    "doctor": CHECKS + " new-cluster",
     "upgrade": f"{CHECKS} give-up gone once revoke revoke-newer safe-file vulnerable",
     "recover": f"{CHECKS} give-up gone once safe-file",
     "whoami": f"{CALLER}",

@@ -222,8 +222,9 @@ def test_deployment(reader: Reader) -> None:
         reader.await_new_nodes()
         reader.add_nodes(2)
         reader.await_new_nodes()
-        assert reader.nodes[0]["wallet"][2:].lower() in reader.type()
+        assert "origin: generated" in reader.type()
         reader.custodians(FIRST)  # anchor add
+        reader.custodians(FIRST)  # doctor
         reader.custodians(FIRST)  # fetch
         reader.values["0xBACKUP_WALLET"] = reader.type().split()[0]
         reader.type()

@@ -420,6 +420,8 @@ def test_three_shares_recover_every_key(cluster: Cluster, giving: tuple[Any, ...
     for node in living(cluster):
         node.await_ready()
         assert derive_all(cluster, node) == keys
+    assert {node.page("/status")[1]["node"]["master_secret"]["origin"]
+            for node in living(cluster)} == {"custodians", "member"}
 
 
 def test_all_nodes_await_a_restore(cluster: Cluster, keys: list[bytes]) -> None:

@@ -294,6 +294,8 @@ def test_three_earlier_nodes_are_replaced_under_calls(world: World) -> None:
     for node in nodes:
         node.await_ready()
     failed = len(caller.failed)
+    origins = {node.page("/status")[1]["node"]["master_secret"]["origin"] for node in nodes}
+    assert origins - {"member"} == {"takeover"}
 
     # Data is with the earlier ones, and theirs alone to write.
     with pytest.raises(Failure, match="KMS HTTP 503: .*out of sync"):

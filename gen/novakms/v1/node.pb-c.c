@@ -520,7 +520,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[21] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[23] =
 {
   {
     "serving",
@@ -774,6 +774,30 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "secret_origin",
+    50,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, secret_origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "secret_giver",
+    51,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, secret_giver),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   20,   /* field[20] = cause */
@@ -789,6 +813,8 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   7,   /* field[7] = master_secret_hash */
   12,   /* field[12] = next_secret_hash */
   1,   /* field[1] = reason */
+  22,   /* field[22] = secret_giver */
+  21,   /* field[21] = secret_origin */
   0,   /* field[0] = serving */
   15,   /* field[15] = statement_signer */
   17,   /* field[17] = statement_signers */
@@ -798,14 +824,15 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[5 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
   { 25, 17 },
   { 30, 18 },
   { 40, 20 },
-  { 0, 21 }
+  { 50, 21 },
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -815,10 +842,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  21,
+  23,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  5,  novakms__v1__get_status_response__number_ranges,
+  6,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -119,10 +119,20 @@ struct  Novakms__V1__GetStatusResponse
    * may add causes. Empty if the node serves, and in older releases.
    */
   char *cause;
+  /*
+   * How this process obtained the secret of master_secret_hash: "generated" (it drew the secret itself), "member",
+   * "custodians", or "takeover" (from a Python or Rust node). Later releases may add origins. Empty without a
+   * secret, on a development node, and in older releases. Believe it only of a node whose code you have verified.
+   */
+  char *secret_origin;
+  /*
+   * For "member" and "takeover", the wallet of the node that supplied the secret, 20 bytes. Otherwise empty.
+   */
+  ProtobufCBinaryData secret_giver;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Novakms__V1__Degradation

@@ -43,9 +43,6 @@ void legacy_reconnect(struct node *node);
 /* On the driver's thread, before the node adopts a master secret: corrects secret->is_new if the secret
  * came from a Python or Rust node. */
 void legacy_adopt(struct node *node, struct cluster_secret *secret);
-/* Writes the URL of the Python or Rust node that supplied the master secret, or "" if none did. Any
- * thread. */
-void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]);
 
 /* The takeover's parts of legacy_init, legacy_serve and legacy_close, which call them. */
 RC legacy_takeover_init(struct node *node);

@@ -56,13 +56,6 @@ void legacy_adopt(struct node *node, struct cluster_secret *secret) {
     takeover_adopt(node->takeover, secret);
 }
 
-void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]) {
-    url[0] = '\0';
-    if (node->takeover != NULL) {
-        takeover_giver(node->takeover, url);
-    }
-}
-
 void legacy_cancel(struct node *node) {
     if (node->takeover != NULL) {
         takeover_cancel(node->takeover);

@@ -35,11 +35,6 @@ void legacy_adopt(struct node *node, struct cluster_secret *secret) {
     (void)secret;
 }
 
-void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]) {
-    (void)node;
-    url[0] = '\0';
-}
-
 void legacy_takeover_hook_pages(struct node *node) {
     (void)node;
 }

@@ -255,10 +255,6 @@ static void secret_stats_cb(void *ctx, struct http_secret_stats *out) {
                                        .give_failed_count = given.failed_count,
                                        .fetched_count = fetched.fetched_count,
                                        .fetch_failed_count = fetched.fetch_failed_count };
-    memcpy(out->fetched_from, fetched.fetched_from, sizeof(out->fetched_from));
-    if (out->fetched_from[0] == '\0') {
-        legacy_secret_source(node, out->fetched_from);
-    }
 }
 
 static RC make_server(struct node *node) {

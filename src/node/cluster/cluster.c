@@ -388,9 +388,6 @@ static void adopt(struct cluster *c, struct cluster_job *job) {
 void cluster_adopt(struct cluster *c, const struct cluster_secret *secret) {
     struct adoption adoption = { .job.start = adopt, .secret = secret };
     (void)pthread_mutex_lock(&c->mutex);
-    if (secret->is_new) {
-        c->stats.fetched_from[0] = '\0';
-    }
     locked_run(c, &adoption.job);
     (void)pthread_mutex_unlock(&c->mutex);
 }

@@ -110,11 +110,9 @@ void cluster_request_attestation(struct cluster *cluster, struct attest_members 
 /* Ends the backoff of the connection to a member. Waits only for the cluster's thread. */
 void cluster_reconnect(struct cluster *cluster, const struct auth_instance *member);
 
-/* Counts this node's fetches of the master secret, for /metrics and /status. */
+/* Counts this node's fetches of the master secret, for /metrics. */
 struct cluster_stats {
     uint64_t fetched_count;
     uint64_t fetch_failed_count;
-    /* The source of the last secret. Empty if this node generated it. */
-    char fetched_from[AUTH_URL_BYTES_MAX + 1];
 };
 void cluster_stats(struct cluster *cluster, struct cluster_stats *out);

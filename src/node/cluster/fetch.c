@@ -172,6 +172,7 @@ static RC check_text(struct fetching *f, struct span text) {
         return OK;
     }
     keys_ring_add(f->cluster->cfg.shared->keys, bytes.ptr, hash);
+    keys_ring_set_origin(f->cluster->cfg.shared->keys, hash, "member", f->member);
     return OK;
 }
 
@@ -247,9 +248,6 @@ static void count(const struct fetching *f, bool is_good) {
     struct cluster *c = f->cluster;
     (void)pthread_mutex_lock(&c->mutex);
     *(is_good ? &c->stats.fetched_count : &c->stats.fetch_failed_count) += 1;
-    if (is_good) {
-        (void)snprintf(c->stats.fetched_from, sizeof(c->stats.fetched_from), "%s", f->member->url);
-    }
     (void)pthread_mutex_unlock(&c->mutex);
 }
 

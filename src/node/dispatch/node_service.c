@@ -148,6 +148,10 @@ void service_get_status(const struct method_call *m, const Novakms__V1__GetStatu
     novakms__v1__get_status_response__init(&out); /* The INIT macro casts a const away. */
     out.serving = now.serving;
     out.reason = now.why.text;
+    out.secret_origin = now.origin.kind != NULL ? text_out(arena, now.origin.kind) : NULL;
+    if (!wallet_is_zero(&now.origin.giver)) {
+        out.secret_giver = (ProtobufCBinaryData){ WALLET_BYTES, now.origin.giver.bytes };
+    }
     out.cause = text_out(arena, now.serving ? "" : cause_of(&m->env->readiness));
     out.version = text_out(arena, cfg->version);
     out.uptime_ms = now.uptime_ms;

@@ -76,6 +76,7 @@ void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTE
     struct ring_slot *slot = find(ring, hash);
     if (slot == NULL) {
         slot = find_free(ring);
+        slot->origin = (struct keys_origin){ 0 };
         memcpy(slot->hash, hash, KEYS_HASH_BYTES);
         memcpy(secret_of(ring, slot), secret, KDF_MASTER_BYTES);
     }
@@ -92,6 +93,31 @@ void keys_ring_drop(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_
         secret_wipe(secret_of(ring, slot), KDF_MASTER_BYTES);
     }
     (void)pthread_mutex_unlock(&ring->mutex);
+}
+
+void keys_ring_set_origin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                          const char *kind, const struct auth_instance *giver) {
+    struct keys_origin origin = { .kind = kind };
+    if (giver != NULL) {
+        origin.giver = giver->wallet;
+        memcpy(origin.giver_url, giver->url, sizeof(origin.giver_url));
+    }
+    (void)pthread_mutex_lock(&ring->mutex);
+    struct ring_slot *slot = find(ring, hash);
+    ASSERT(slot != NULL);
+    if (slot->origin.kind == NULL) {
+        slot->origin = origin;
+    }
+    (void)pthread_mutex_unlock(&ring->mutex);
+}
+
+struct keys_origin keys_ring_origin(struct keys_ring *ring,
+                                    const uint8_t hash[static KEYS_HASH_BYTES]) {
+    (void)pthread_mutex_lock(&ring->mutex);
+    const struct ring_slot *slot = find(ring, hash);
+    const struct keys_origin origin = slot != NULL ? slot->origin : (struct keys_origin){ 0 };
+    (void)pthread_mutex_unlock(&ring->mutex);
+    return origin;
 }
 
 bool keys_ring_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

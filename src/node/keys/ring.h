@@ -5,6 +5,7 @@
  * member gets a copy. The ring also holds their later generations (generations.h). Any thread. */
 #pragma once
 
+#include "base/auth_facts.h"
 #include "crypto/kdf.h"
 
 #define KEYS_HASH_BYTES 32
@@ -25,6 +26,20 @@ void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTE
                    uint8_t hash[static KEYS_HASH_BYTES]);
 /* Releases one reference to a secret that is in the ring. The last release wipes the secret. */
 void keys_ring_drop(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]);
+
+/* How a secret came into the ring. It is kept with the secret, so it cannot be reported for another hash. */
+struct keys_origin {
+    const char
+        *kind; /* A static value of GetStatusResponse.secret_origin; NULL if it is unknown. */
+    struct wallet giver; /* Zero, and giver_url is empty, unless a node supplied the secret. */
+    char giver_url[AUTH_URL_BYTES_MAX + 1];
+};
+/* Records the origin of a secret that the caller has just added, unless it has one. giver may be NULL. */
+void keys_ring_set_origin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                          const char *kind, const struct auth_instance *giver);
+/* Returns a zeroed origin if no secret has that hash. */
+struct keys_origin keys_ring_origin(struct keys_ring *ring,
+                                    const uint8_t hash[static KEYS_HASH_BYTES]);
 
 /* Copies the secret with that hash to out, which the caller wipes. Returns false if it is
  * absent. */

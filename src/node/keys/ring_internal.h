@@ -14,6 +14,7 @@
 struct ring_slot {
     uint8_t hash[KEYS_HASH_BYTES];
     uint32_t count; /* References; 0 means that the slot is free. */
+    struct keys_origin origin;
 };
 
 struct ring_root {

@@ -45,13 +45,15 @@ static bool has_secret(const struct service_snapshot *now) {
                        (struct span){ none, sizeof(none) });
 }
 
-static json_t *secret_object(const struct http_node *node, const struct service_snapshot *now) {
-    struct http_secret_stats stats = { 0 };
-    node->secret_stats(node->ctx, &stats);
-    bool is_synced = stats.fetched_from[0] != '\0';
-    const char *origin = is_synced ? "synced" : "generated";
-    return json_pack("{s:s,s:s?}", "state", has_secret(now) ? origin : "uninitialized",
-                     "synced_from", is_synced ? stats.fetched_from : NULL);
+/* The platform's guide defines state, which says "generated" of every secret that no node supplied. */
+static json_t *secret_object(const struct service_snapshot *now) {
+    const struct keys_origin *origin = &now->origin;
+    char giver[WALLET_TEXT_BYTES];
+    const bool is_synced = !wallet_is_zero(&origin->giver);
+    const char *state = is_synced ? "synced" : "generated";
+    return json_pack("{s:s,s:s?,s:s?,s:s?}", "state", has_secret(now) ? state : "uninitialized",
+                     "synced_from", is_synced ? origin->giver_url : NULL, "origin", origin->kind,
+                     "giver", is_synced ? wallet_format(&origin->giver, giver) : NULL);
 }
 
 static json_t *former_array(const struct service_kept *kept) {
@@ -104,10 +106,10 @@ static json_t *node_object(const struct http_node *node, const struct service_sn
                      wallet_format(&now->wallet, wallet), "tee_pubkey", tee_pubkey, "node_url",
                      now->url, "is_operator", (int)now->is_operator, "service_available",
                      (int)now->serving, "master_secret_initialized", (int)has_secret(now),
-                     "master_secret", secret_object(node, now), "chain_id",
-                     (json_int_t)cfg->chain_id, "kms_app_id", (json_int_t)cfg->kms_app_id,
-                     "master_secret_hash", hash, "former_master_secret_hashes",
-                     former_array(&now->kept), "writers", writer, "statement_signer",
+                     "master_secret", secret_object(now), "chain_id", (json_int_t)cfg->chain_id,
+                     "kms_app_id", (json_int_t)cfg->kms_app_id, "master_secret_hash", hash,
+                     "former_master_secret_hashes", former_array(&now->kept), "writers", writer,
+                     "statement_signer",
                      has_signer ? eth_format_checksummed(&signers.at[0], signer) : NULL,
                      "statement_signers", signers_object(&signers));
 }

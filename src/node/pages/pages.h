@@ -25,8 +25,6 @@ struct http_secret_stats {
     uint64_t give_failed_count;
     uint64_t fetched_count;
     uint64_t fetch_failed_count;
-    /* The URL of the member that supplied the secret; empty if none did. */
-    char fetched_from[AUTH_URL_BYTES_MAX + 1];
 };
 
 /* The sources of the pages. All pointers are borrowed while pages are served. */

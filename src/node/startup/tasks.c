@@ -151,6 +151,7 @@ static RC do_generate(struct tasks *tasks, struct bootstrap_hash *out) {
     TRY(odyn_random(tasks->odyn.client, &bytes, &tasks->why));
     ASSERT(bytes.len == KDF_MASTER_BYTES);
     keys_ring_add(tasks->cfg.keys, bytes.ptr, out->bytes);
+    keys_ring_set_origin(tasks->cfg.keys, out->bytes, "generated", NULL);
     return OK;
 }
 

@@ -231,6 +231,9 @@ void service_status_read(struct service_status *status, uint64_t now_ms,
     out->collecting = atomic_load_explicit(&status->collecting, memory_order_relaxed);
     out->collected_from = atomic_load_explicit(&status->collected_from, memory_order_relaxed);
     read_guarded(status, out);
+    if (status->cfg.keys != NULL) {
+        out->origin = keys_ring_origin(status->cfg.keys, out->master_hash);
+    }
     service_kv_writer(status->cfg.kv, out->writer);
     service_kv_stats(status->cfg.kv, &out->store);
 }

@@ -125,6 +125,7 @@ struct service_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
     uint8_t master_hash[SERVICE_HASH_BYTES];
+    struct keys_origin origin; /* Of the secret with master_hash. */
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len; /* 0: not known yet. */

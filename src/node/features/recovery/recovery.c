@@ -202,6 +202,7 @@ bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HAS
         replica_set_hold(shared->replica, hash, r->hold);
         service_kv_unlock(shared->kv, false);
         keys_ring_add(shared->keys, secret, added);
+        keys_ring_set_origin(shared->keys, added, "custodians", NULL);
     }
     (void)pthread_mutex_unlock(&r->mutex);
     secret_wipe(secret, sizeof(secret));

@@ -140,6 +140,7 @@ static RC enter(const struct takeover *t, const struct auth_instance *giver, con
     replica_set_hold(shared->replica, hash, id);
     service_kv_unlock(shared->kv, false);
     keys_ring_add(shared->keys, secret.ptr, added);
+    keys_ring_set_origin(shared->keys, added, "takeover", giver);
     return OK;
 }
 

@@ -37,12 +37,6 @@ void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret) {
     (void)pthread_mutex_unlock(&takeover->mutex);
 }
 
-void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MAX + 1]) {
-    (void)pthread_mutex_lock(&takeover->mutex);
-    memcpy(url, takeover->taken.giver.url, sizeof(takeover->taken.giver.url));
-    (void)pthread_mutex_unlock(&takeover->mutex);
-}
-
 /* ---- The thread ---- */
 
 /* Returns true if data is withheld for a takeover. Sets *is_ready, the argument of

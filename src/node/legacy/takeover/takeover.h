@@ -55,8 +55,6 @@ const struct cluster_questions *takeover_questions(const struct takeover *takeov
 /* Call it before the node adopts a master secret. If the secret came from an old node, this sets
  * secret->is_new to whether this node is the first new node. */
 void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret);
-/* Writes the URL of the old node that supplied the master secret in use, or "" if none did. */
-void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MAX + 1]);
 
 /* Copies the latest bookkeeping to *out. Returns true if a takeover is under way. */
 bool takeover_view(struct takeover *takeover, struct takeover_book *out);

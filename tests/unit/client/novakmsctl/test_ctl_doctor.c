@@ -353,6 +353,25 @@ static void test_row(void **state) {
     assert_string_equal(found + 1, row->want);
 }
 
+/* Each case but the first lacks one piece of evidence. */
+static void test_a_new_cluster_needs_all_evidence(void **state) {
+    (void)state;
+    for (int missing = 0; missing <= 6; missing++) {
+        struct ctl_instance *node = &survey.at[0];
+        build("E", missing == 1 ? "1Jk" : "1W");
+        survey.is_code_pinned = missing != 2;
+        survey.secret_hash[0] = 'x';
+        node->secret_hash[0] = missing == 3 ? 'y' : 'x';
+        node->verdicts[TOPIC_ATTESTATION_FAILED] = missing == 4 ? CTL_NOT_ASKED : CTL_PASSES;
+        node->verdicts[TOPIC_CONTRACT] = missing == 5 ? CTL_FAILS : CTL_PASSES;
+        ctl_append(node->secret_origin, sizeof(node->secret_origin), "%s",
+                   missing == 6 ? "" : "generated");
+        ctl_check_new_cluster(&survey, &report);
+        assert_int_equal(report.at[0].topic,
+                         missing == 0 ? TOPIC_UNCHECKED_PEOPLE : TOPIC_SECRET_ORIGIN);
+    }
+}
+
 static void test_a_version_that_may_run_is_not_withdrawn(void **state) {
     (void)state;
     build("EE", "1 2W");
@@ -480,16 +499,17 @@ static void test_the_last_copy_of_a_generation_is_not_given_up(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[6 + ROW_COUNT] = {
+    struct CMUnitTest tests[7 + ROW_COUNT] = {
         cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
         cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
         cmocka_unit_test(test_the_last_copy_of_a_generation_is_not_given_up),
+        cmocka_unit_test(test_a_new_cluster_needs_all_evidence),
         cmocka_unit_test(test_a_version_that_may_run_is_not_withdrawn),
         cmocka_unit_test(test_a_metric_passes_only_if_it_is_reported),
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[6 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[7 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -84,12 +84,9 @@ static void auth_stats(void *ctx, struct auth_view_stats *out) {
     *out = (struct auth_view_stats){ .pinned_count = 1 };
 }
 
-static const char *fetched_from = "";
-
 static void secret_stats(void *ctx, struct http_secret_stats *out) {
     (void)ctx;
     *out = (struct http_secret_stats){ .given_count = 4, .fetch_failed_count = 5 };
-    (void)snprintf(out->fetched_from, sizeof(out->fetched_from), "%s", fetched_from);
 }
 
 static json_t *takeover(void *ctx) {
@@ -372,7 +369,6 @@ static void test_status_has_the_guides_fields(void **state) {
     assert_string_equal(json_string_value(json_object_get(member, "error")), "");
     json_decref(json);
     service_status_set_wallet(site.status, &(struct wallet){ { 0x22 } });
-    fetched_from = "https://1.example/";
     service_status_set_master_hash(site.status, (const uint8_t[SERVICE_HASH_BYTES]){ 0xcd });
     service_status_set_tee_pubkey(site.status, SPAN_LIT("\x30\x76"));
     service_status_set_kept(site.status,
@@ -384,11 +380,10 @@ static void test_status_has_the_guides_fields(void **state) {
     assert_non_null(strstr(text, "\"tee_pubkey\":\"3076\""));
     assert_non_null(strstr(text, "\"master_secret_hash\":\"0xcd00"));
     assert_non_null(strstr(text, "\"is_operator\":false"));
-    assert_non_null(strstr(text, "{\"state\":\"synced\",\"synced_from\":\"https://1.example/\"}"));
+    assert_non_null(strstr(text, "\"synced_from\":null,\"origin\":null,\"giver\":null}"));
     service_status_set_master_hash(site.status, (const uint8_t[SERVICE_HASH_BYTES]){ 0 });
     assert_int_equal(fetch(&site, "/status"), 200);
     assert_non_null(strstr(site.body, "\"state\":\"uninitialized\""));
-    fetched_from = "";
     close_site(&site);
 }
 

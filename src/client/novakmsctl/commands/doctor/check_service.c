@@ -395,9 +395,10 @@ bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
         }
         return true;
     }
+    const bool is_changed = ctl_check_kept_secret(s, r);
     if (ctl_select(s, IS_WORKING, 0).count > 0) {
         return check_sides(s, r) || ctl_check_verdicts(s, r, TOPIC_CHAIN_STALE) ||
-               check_majority(s, r) || check_generation(s, r);
+               check_majority(s, r) || check_generation(s, r) || is_changed;
     }
     if (!check_stranded(s, r) && !check_generation(s, r)) {
         report_no_service(s, r);

@@ -292,24 +292,50 @@ bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r) {
     return detail != NULL || s->wrong_entry != NULL;
 }
 
+static struct ctl_set with_other_secret(const struct ctl_survey *s, unsigned all, unsigned none) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; !s->ignores[TOPIC_SECRET_CHANGED] && i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], IS_MEMBER | HAS_SECRET | all, none) &&
+            strcmp(s->at[i].secret_hash, s->secret_hash) != 0) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+static bool has_kept_secret(const struct ctl_survey *s) {
+    return s->has_contract && !s->is_contract_foreign && s->secret_hash[0] != '\0' &&
+           with_other_secret(s, REQUIRES_APPROVAL, IS_WORKING).count > 0;
+}
+
 bool ctl_check_secret(const struct ctl_survey *s, struct ctl_report *r) {
-    struct ctl_set changed = { 0 };
+    const struct ctl_set changed = with_other_secret(s, 0, 0);
     if (!s->has_contract || s->is_contract_foreign) {
         return ctl_check_contract(s, r);
     }
-    for (size_t i = 0; !s->ignores[TOPIC_SECRET_CHANGED] && i < s->count; i++) {
-        if (ctl_instance_is(&s->at[i], IS_MEMBER | HAS_SECRET, 0) &&
-            strcmp(s->at[i].secret_hash, s->secret_hash) != 0) {
-            ctl_set_add(&changed, i);
+    bool is_reported = false;
+    for (size_t i = 0; i < r->count; i++) {
+        is_reported = is_reported || r->at[i].topic == TOPIC_SECRET_CHANGED;
+    }
+    if (changed.count > 0 && !is_reported) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_SECRET_CHANGED, &changed,
+                           "The hash on chain is not that of these nodes' master secret.");
+        ctl_item_advise(item, "Stop no node, and find out who has reset the hash.");
+        if (has_kept_secret(s)) {
+            ctl_item_advise(
+                item,
+                "With approval on, a node keeps its secret, and is out of service until its "
+                "hash returns. If their secret is the cluster's, KMSRegistry's owner resets the "
+                "hash, and a node with funds sets it again. Submit no share, and restore no "
+                "backup.");
         }
     }
-    if (changed.count > 0) {
-        ctl_item_advise(
-            ctl_report_add(r, TOPIC_SECRET_CHANGED, &changed,
-                           "The hash on chain is not that of these nodes' master secret."),
-            "Stop no node, and find out who has reset the hash.");
-    }
     return changed.count > 0;
+}
+
+bool ctl_check_kept_secret(const struct ctl_survey *s, struct ctl_report *r) {
+    return has_kept_secret(s) && ctl_check_secret(s, r);
 }
 
 static void check_chain(const struct ctl_survey *s, struct ctl_report *r) {
@@ -358,8 +384,79 @@ static void list_unchecked(const struct ctl_survey *s, struct ctl_report *r) {
     (void)ctl_report_add(
         r, TOPIC_UNCHECKED_PEOPLE, NULL,
         "The backup file (`backup --check`), the custodians' files and anchors (`recovery check`), "
-        "who set the first hash, the recovery drill, and that alerts reach somebody.");
+        "the first secret's origin (--new-cluster), the recovery drill, and that alerts reach "
+        "somebody.");
 }
+
+/* ---- A new cluster ---- */
+
+/* Returns the nodes that prove the user's code, are built for this KMSRegistry, and hold the secret that it names.
+ * Reads the verdicts, because --ignore can grant IS_TRUSTED. */
+static struct ctl_set verified_holders(const struct ctl_survey *s) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; s->is_code_pinned && i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        if (node->verdicts[TOPIC_ATTESTATION_FAILED] == CTL_PASSES &&
+            node->verdicts[TOPIC_CONTRACT] == CTL_PASSES && ctl_instance_is(node, HAS_SECRET, 0) &&
+            strcmp(node->secret_hash, s->secret_hash) == 0) {
+            ctl_set_add(&set, i);
+        }
+    }
+    return set;
+}
+
+static void check_origin(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set holders = verified_holders(s);
+    bool has_maker = false;
+    bool is_reported = false;
+    for (size_t i = 0; i < s->count; i++) {
+        const bool is_maker = holders.has[i] && strcmp(s->at[i].secret_origin, "generated") == 0;
+        /* This command reads the newest block. A node serves only once the hash is confirmed. */
+        if (is_maker && ctl_instance_is(&s->at[i], IS_WORKING, 0)) {
+            return;
+        }
+        has_maker = has_maker || is_maker;
+        is_reported = is_reported || (holders.has[i] && s->at[i].secret_origin[0] != '\0');
+    }
+    const char *detail =
+        "No node of your code reports that it generated the master secret on chain.";
+    const char *action = "If the first node still runs, make it reachable and repeat this check. "
+                         "Otherwise do not use "
+                         "this cluster, and fetch no shares: deploy a new one.";
+    if (!s->is_code_pinned) {
+        detail = "You expect no measurement, and the registry's is no evidence.";
+        action = "Add --measurement with the value of your own build, or set your anchor.";
+    } else if (s->secret_hash[0] == '\0' || has_maker) {
+        detail = has_maker ? "The node that generated the master secret does not serve."
+                           : "No hash of a master secret was found in KMSRegistry.";
+        action =
+            "Remove the reason that the first node reports, and repeat this check once it serves.";
+    } else if (holders.count == 0) {
+        detail = "No node that proves your measurement holds the master secret on chain.";
+        action =
+            "Check the measurement with `verify`, and wait for nodes that are starting. Do not "
+            "use this cluster, and fetch no shares, until this check passes.";
+    } else if (!is_reported) {
+        detail = "These nodes do not report the master secret's origin, like 0.3.0 and older.";
+        action = "Deploy a new cluster with this release, because an upgrade cannot supply the "
+                 "origin. For a cluster in use, step 5 of the deployment lists other evidence.";
+    }
+    ctl_item_advise(ctl_report_add(r, TOPIC_SECRET_ORIGIN, &holders, "%s", detail), "%s", action);
+}
+
+void ctl_check_new_cluster(const struct ctl_survey *s, struct ctl_report *r) {
+    check_origin(s, r);
+    (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_FAILED);
+    (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_MISSING);
+    if (!ctl_check_contract(s, r)) {
+        (void)ctl_check_secret(s, r);
+    }
+    (void)ctl_report_add(r, TOPIC_UNCHECKED_PEOPLE, NULL,
+                         "Everything but the master secret's origin, the nodes' code and the "
+                         "contracts. Run doctor without --new-cluster for the rest.");
+}
+
+/* ---- A cluster in use ---- */
 
 void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
     uint64_t newest_id = 0;

@@ -8,6 +8,8 @@
 /* ---- One function for each command ---- */
 
 void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r);
+/* For doctor --new-cluster, which runs before there are shares and backups. */
+void ctl_check_new_cluster(const struct ctl_survey *s, struct ctl_report *r);
 /* These two add at least one item, and the first is the next step. */
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r);
 void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
@@ -35,6 +37,8 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
 bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports members whose master secret is not the one on chain, or that there is no contract to compare with. */
 bool ctl_check_secret(const struct ctl_survey *s, struct ctl_report *r);
+/* Like ctl_check_secret, but only if such a member is out of service and, with approval on, stays so. */
+bool ctl_check_kept_secret(const struct ctl_survey *s, struct ctl_report *r);
 bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports a list of custodians that cannot recover the secret; with wants_all, also a single missing share. */
 bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,

@@ -103,7 +103,9 @@ static RC examine(struct run *run, struct status *why) {
         s->versions[i].is_unwanted = is_listed(o->doctor.revoke_newer, id);
     }
     run->report.count = 0;
-    if (o->command->id == CTL_DOCTOR) {
+    if (o->doctor.is_new_cluster) {
+        ctl_check_new_cluster(s, &run->report);
+    } else if (o->command->id == CTL_DOCTOR) {
         ctl_check_all(s, &run->report);
     } else if (o->command->id == CTL_RECOVER) {
         ctl_plan_recovery(s, &run->report);

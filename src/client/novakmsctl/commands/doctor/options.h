@@ -15,6 +15,7 @@ struct ctl_doctor_options {
     const char *revoke_newer[CTL_DOCTOR_LIST_COUNT_MAX];
     uint64_t node_count; /* 0: not given. */
     bool is_vulnerable;
+    bool is_new_cluster;
     bool revoke;
     bool once;
 };

@@ -62,6 +62,10 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
         !span_equal(span_of(status->master_secret_hash), (struct span){ none, HASH_BYTES })) {
         node->traits |= HAS_SECRET;
         (void)ctl_hex_text(span_of(status->master_secret_hash), node->secret_hash);
+        text_copy(status->secret_origin, node->secret_origin, sizeof(node->secret_origin));
+        if (status->secret_giver.len == WALLET_BYTES) {
+            memcpy(node->secret_giver.bytes, status->secret_giver.data, WALLET_BYTES);
+        }
     }
     mark(node, IS_WORKING,
          status->serving && ctl_instance_is(node, IS_MEMBER | HAS_SECRET, AWAITS_RESTORE));

@@ -99,6 +99,28 @@ static void print_instances(const struct ctl_survey *s) {
     printf("\n");
 }
 
+static void print_origins(const struct ctl_survey *s) {
+    if (ctl_select(s, HAS_SECRET, 0).count == 0) {
+        return;
+    }
+    printf("Master secret on chain: %s\n", s->secret_hash[0] != '\0' ? s->secret_hash : "none");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        char giver[WALLET_TEXT_BYTES];
+        if (!ctl_instance_is(node, HAS_SECRET, 0)) {
+            continue;
+        }
+        printf("  instance %" PRIu64 " reports the origin%s: ", node->id,
+               strcmp(node->secret_hash, s->secret_hash) == 0 ? "" : " of another secret");
+        ctl_print_text(stdout, node->secret_origin[0] != '\0' ? node->secret_origin : "unknown");
+        if (!wallet_is_zero(&node->secret_giver)) {
+            printf(" %s", wallet_format(&node->secret_giver, giver));
+        }
+        printf("\n");
+    }
+    printf("\n");
+}
+
 static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
                        const struct ctl_item *item, const char *heading) {
     static const char *const actors[] = { "You run",
@@ -195,11 +217,15 @@ static json_t *instances_json(const struct ctl_survey *s) {
     json_t *list = json_array();
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *node = &s->at[i];
-        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o}", "instance_id",
+        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o,s:o,s:o}", "instance_id",
                               ctl_json_u64(node->id), "version_id", ctl_json_u64(node->version_id),
                               "wallet", ctl_json_wallet(node->wallet.bytes), "url", node->url,
                               "state", state_of(node), "release", ctl_json_text(node->release),
-                              "reason", ctl_json_text(node->reason)));
+                              "reason", ctl_json_text(node->reason), "secret_origin",
+                              ctl_json_text(node->secret_origin), "secret_giver",
+                              wallet_is_zero(&node->secret_giver)
+                                  ? json_null()
+                                  : ctl_json_wallet(node->secret_giver.bytes)));
     }
     return list;
 }
@@ -260,6 +286,7 @@ enum ctl_exit ctl_show_report(const struct ctl_options *o, const struct ctl_surv
             failure);
     }
     print_instances(s);
+    print_origins(s);
     for (unsigned level = CTL_CRITICAL; level <= CTL_UNCHECKED; level++) {
         /* Advice would bury a problem. */
         for (size_t i = 0; i < r->count && (level != CTL_ADVICE || failure[0] == '\0'); i++) {

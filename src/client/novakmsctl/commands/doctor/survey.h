@@ -65,6 +65,8 @@ struct ctl_instance {
         [STATUS_TEXT_BYTES]; /* The custodians who have not fetched or, in a recovery, submitted. */
 
     char secret_hash[CTL_HASH_TEXT_BYTES];
+    char secret_origin[16];     /* Untrusted, like the giver. Empty if it is not reported. */
+    struct wallet secret_giver; /* Zero: none. */
     uint32_t generation;
     struct ctl_set lacking; /* The instances that are not known to hold each of its generations. */
     bool has_side_generation;    /* It holds one that the shares of `generation` do not yield. */

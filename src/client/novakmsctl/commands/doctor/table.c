@@ -57,6 +57,8 @@ static const struct cli_option options[] = {
       "You have seen on the platform that these instances have exited." },
     { "give-up", "N[,N]...", NULL, 0, parse_ids, CTL_FIELD(doctor.give_up), "ids of instances",
       "These instances run, but will never serve again. Their data must be saved first." },
+    { "new-cluster", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.is_new_cluster), "",
+      "Check only a new deployment: a node of your code must have generated the master secret." },
     { "vulnerable", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.is_vulnerable), "",
       "The other versions have a flaw: deprecate them early, and revoke them at once." },
     { "revoke", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.revoke), "",
@@ -74,7 +76,12 @@ static const struct cli_option options[] = {
     { .name = "once" }, { .name = "safe-file" }
 /* clang-format on */
 
-static const struct ctl_option_use doctor_options[] = { { .name = "nodes" }, CHECK_USES, { 0 } };
+static const struct ctl_option_use doctor_options[] = {
+    { .name = "nodes" },
+    { .name = "new-cluster" },
+    CHECK_USES,
+    { 0 },
+};
 
 static const struct ctl_option_use upgrade_options[] = {
     { .name = "vulnerable" },

@@ -34,6 +34,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "A node leaves service when its view of the chain expires.") \
     X(MAJORITY_LOST, "majority-lost", CRITICAL, "runbooks/quorum-lost", \
       "QUORUM and conditional writes fail. Signing and decryption may fail too.") \
+    X(SECRET_ORIGIN, "secret-origin", CRITICAL, "deployment", \
+      "Somebody may have chosen the master secret, and would know every key.") \
     X(UNREACHABLE, "instance-unreachable", WARNING, "runbooks/node-down", \
       "Clients and members keep trying to reach them, and the cluster may tolerate fewer failures.") \
     X(EXCLUDED, "instance-excluded", WARNING, "cluster", \

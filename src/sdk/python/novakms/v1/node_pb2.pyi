@@ -46,7 +46,7 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["cause", "chain_id", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["cause", "chain_id", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "master_secret_hash", "next_secret_hash", "reason", "secret_giver", "secret_origin", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
     COLLECTED_FROM_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +60,8 @@ class GetStatusResponse(_message.Message):
     MASTER_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    SECRET_GIVER_FIELD_NUMBER: _ClassVar[int]
+    SECRET_ORIGIN_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
     STATEMENT_SIGNERS_FIELD_NUMBER: _ClassVar[int]
     STATEMENT_SIGNER_FIELD_NUMBER: _ClassVar[int]
@@ -81,6 +83,8 @@ class GetStatusResponse(_message.Message):
     master_secret_hash: bytes
     next_secret_hash: bytes
     reason: str
+    secret_giver: bytes
+    secret_origin: str
     serving: bool
     statement_signer: bytes
     statement_signers: _containers.RepeatedCompositeFieldContainer[StatementSigner]
@@ -89,7 +93,7 @@ class GetStatusResponse(_message.Message):
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ..., secret_origin: _Optional[str] = ..., secret_giver: _Optional[bytes] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
