@@ -23,9 +23,8 @@ from devnet_base import http
 from devnet_chain import ADMIN, KMS_APP_ID, cast
 from devnet_custody import other_host
 from handover import Claim, new_key
-from harness import (ABORTED, ALREADY_EXISTS, DEADLINE_S, FAILED_PRECONDITION, INVALID_ARGUMENT,
-                     NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE, CallError, eventually, fails,
-                     plain_environment, program, reason_name)
+from harness import (ABORTED, ALREADY_EXISTS, DEADLINE_S, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
+                     UNAVAILABLE, CallError, eventually, fails, plain_environment, program, reason_name)
 from wallets import keccak256
 
 approval_pb = importlib.import_module("novakms.v1.approval_pb2")

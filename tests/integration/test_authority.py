@@ -92,8 +92,8 @@ def test_whoever_supplies_generation_0_chooses_no_voters(world: Rotated) -> None
         is_offered.set()
         eventually("it has generation 0", lambda: "secret.fetched" in cluster.log(joiner), every_s=0.2)
     cluster.order(1, "heal")
-    eventually("the joiner has node 1's records", lambda: net.page(joiner)["data_store"]["total_keys"],
-               every_s=0.2)
+    eventually("the joiner has node 1's records", lambda: cluster.page(
+        joiner["number"])["data_store"]["total_keys"], every_s=0.2)
     assert [cluster.page(n)["cluster"]["seats"] for n in (1, joiner["number"])] == [3, 3]
     with pytest.raises(CallError), cluster.connect_known(1) as conn:
         conn.call("KeyService/Sign", name="wallet", version=1, input=bytes(32))

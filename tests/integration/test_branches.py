@@ -161,7 +161,7 @@ def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) ->
 
 def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
                                                                 tmp_path: pathlib.Path) -> None:
-    """Custodian 1 has submitted a share to node 1 in the first test. Another node lacks no generation."""
+    """Custodian 1 has submitted a share in the first test. Another node lacks no generation."""
     cluster = attack.cluster
     user, pinned = User(attack, tmp_path, 2), ("--measurement", attack.measurement(1))
     user.shares.mkdir()

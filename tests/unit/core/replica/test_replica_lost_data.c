@@ -301,8 +301,35 @@ static void test_a_reset_node_awaits_the_old_one(void **state) {
     cluster_close(&c);
 }
 
+static void switch_secret(struct node *n, const uint8_t *hash, uint8_t writer) {
+    store_reset(n->store, (const uint8_t[STORE_WRITER_BYTES]){ writer });
+    replica_set_secret(n->replica, hash, false);
+}
+
+/* The founder returns to its secret with its former data, and the others have left meanwhile. */
+static void test_a_round_trip_of_the_hash_is_a_lost_majority(void **state) {
+    (void)state;
+    open_cluster(3);
+    struct node *n = &c.nodes[0];
+    assert_int_equal(voter_set_of(n)->lineage, 0);
+    switch_secret(n, (const uint8_t[REPLICA_HASH_BYTES]){ 8 }, 11);
+    c.listed[1] = NULL;
+    c.listed[2] = NULL;
+    node_list(n, c.listed, 3);
+    switch_secret(n, fixture_hash, 12);
+    replica_note_former_data(n->replica, false);
+    live(1, LEAVE_MS + 1000);
+    node_list(n, c.listed, 3);
+    live(1, 1000);
+    expect_voters(1, "12 ");
+    assert_true(replica_has_lost_majority(n->replica));
+    assert_int_not_equal(voter_set_of(n)->lineage, 0);
+    cluster_close(&c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_round_trip_of_the_hash_is_a_lost_majority),
         cmocka_unit_test(test_an_interrupted_transfer_awaits_a_member),
         cmocka_unit_test(test_the_only_listed_node_awaits_the_owner),
         cmocka_unit_test(test_no_horizon_without_its_vector),
