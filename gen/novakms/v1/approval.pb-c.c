@@ -521,7 +521,7 @@ const ProtobufCMessageDescriptor novakms__v1__custodian_approval__descriptor =
   (ProtobufCMessageInit) novakms__v1__custodian_approval__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[4] =
 {
   {
     "measurement",
@@ -559,16 +559,29 @@ static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[3
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "backup_hash",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Approval, backup_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval__field_indices_by_name[] = {
   1,   /* field[1] = approved_until_unix_s */
+  3,   /* field[3] = backup_hash */
   2,   /* field[2] = custodians */
   0,   /* field[0] = measurement */
 };
 static const ProtobufCIntRange novakms__v1__approval__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
 {
@@ -578,7 +591,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
   "Novakms__V1__Approval",
   "novakms.v1",
   sizeof(Novakms__V1__Approval),
-  3,
+  4,
   novakms__v1__approval__field_descriptors,
   novakms__v1__approval__field_indices_by_name,
   1,  novakms__v1__approval__number_ranges,
@@ -662,9 +675,29 @@ const ProtobufCMessageDescriptor novakms__v1__waiting_instance__descriptor =
   (ProtobufCMessageInit) novakms__v1__waiting_instance__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define novakms__v1__list_approvals_request__field_descriptors NULL
-#define novakms__v1__list_approvals_request__field_indices_by_name NULL
-#define novakms__v1__list_approvals_request__number_ranges NULL
+static const ProtobufCFieldDescriptor novakms__v1__list_approvals_request__field_descriptors[1] =
+{
+  {
+    "backups",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ListApprovalsRequest, backups),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__list_approvals_request__field_indices_by_name[] = {
+  0,   /* field[0] = backups */
+};
+static const ProtobufCIntRange novakms__v1__list_approvals_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor novakms__v1__list_approvals_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -673,10 +706,10 @@ const ProtobufCMessageDescriptor novakms__v1__list_approvals_request__descriptor
   "Novakms__V1__ListApprovalsRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ListApprovalsRequest),
-  0,
+  1,
   novakms__v1__list_approvals_request__field_descriptors,
   novakms__v1__list_approvals_request__field_indices_by_name,
-  0,  novakms__v1__list_approvals_request__number_ranges,
+  1,  novakms__v1__list_approvals_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__list_approvals_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -809,7 +842,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_approvals_response__descripto
   (ProtobufCMessageInit) novakms__v1__list_approvals_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[4] =
 {
   {
     "recipient",
@@ -847,8 +880,21 @@ static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "backup_hash",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ApprovalDecision, backup_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = {
+  3,   /* field[3] = backup_hash */
   1,   /* field[1] = measurement */
   0,   /* field[0] = recipient */
   2,   /* field[2] = until_unix_s */
@@ -856,7 +902,7 @@ static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = 
 static const ProtobufCIntRange novakms__v1__approval_decision__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
 {
@@ -866,7 +912,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
   "Novakms__V1__ApprovalDecision",
   "novakms.v1",
   sizeof(Novakms__V1__ApprovalDecision),
-  3,
+  4,
   novakms__v1__approval_decision__field_descriptors,
   novakms__v1__approval_decision__field_indices_by_name,
   1,  novakms__v1__approval_decision__number_ranges,

@@ -63,10 +63,14 @@ struct  Novakms__V1__Approval
   uint64_t approved_until_unix_s;
   size_t n_custodians;
   Novakms__V1__CustodianApproval **custodians;
+  /*
+   * Instead of measurement: this is the state of a backup on this node.
+   */
+  ProtobufCBinaryData backup_hash;
 };
 #define NOVAKMS__V1__APPROVAL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval__descriptor) \
-    , {0,NULL}, 0, 0,NULL }
+    , {0,NULL}, 0, 0,NULL, {0,NULL} }
 
 
 /*
@@ -88,10 +92,14 @@ struct  Novakms__V1__WaitingInstance
 struct  Novakms__V1__ListApprovalsRequest
 {
   ProtobufCMessage base;
+  /*
+   * List this node's acceptances of backups instead. Nodes up to 0.3.0 ignore this field.
+   */
+  protobuf_c_boolean backups;
 };
 #define NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__list_approvals_request__descriptor) \
-     }
+    , 0 }
 
 
 struct  Novakms__V1__ListApprovalsResponse
@@ -141,10 +149,15 @@ struct  Novakms__V1__ApprovalDecision
    * measurement.
    */
   uint64_t until_unix_s;
+  /*
+   * Instead of measurement: accept the backup with this hash (docs/reference/recovery-formats.md).
+   * 32 bytes, not all zero. until_unix_s must not be 0: an acceptance cannot be withdrawn.
+   */
+  ProtobufCBinaryData backup_hash;
 };
 #define NOVAKMS__V1__APPROVAL_DECISION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval_decision__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL} }
 
 
 struct  Novakms__V1__GetApprovalChallengeRequest
@@ -164,6 +177,7 @@ struct  Novakms__V1__GetApprovalChallengeResponse
    * A binary age file. Its plaintext is one of these lines, a line feed, and a nonce of 32 bytes:
    *   NovaKMS:Approve:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:measurement=0xMEASUREMENT:UNTIL
    *   NovaKMS:Withdraw:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:measurement=0xMEASUREMENT
+   *   NovaKMS:AcceptBackup:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:backup=0xBACKUPHASH:UNTIL
    * A client must send the nonce only if the line is exactly what the custodian has decided, because
    * a false node can relay the challenge of another decision.
    */

@@ -1422,7 +1422,7 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__show_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[6] =
 {
   {
     "summary",
@@ -1484,8 +1484,21 @@ static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "acceptance_threshold",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ShowBackupResponse, acceptance_threshold),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__show_backup_response__field_indices_by_name[] = {
+  5,   /* field[5] = acceptance_threshold */
   4,   /* field[4] = files_apart_ms_max */
   2,   /* field[2] = hold_id */
   1,   /* field[1] = is_data_held */
@@ -1495,7 +1508,7 @@ static const unsigned novakms__v1__show_backup_response__field_indices_by_name[]
 static const ProtobufCIntRange novakms__v1__show_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
 {
@@ -1505,7 +1518,7 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
   "Novakms__V1__ShowBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__ShowBackupResponse),
-  5,
+  6,
   novakms__v1__show_backup_response__field_descriptors,
   novakms__v1__show_backup_response__field_indices_by_name,
   1,  novakms__v1__show_backup_response__number_ranges,

@@ -273,10 +273,15 @@ struct  Novakms__V1__ShowBackupResponse
    * How far apart the dates of the files of one full restore may be. 0: the node accepts only one file.
    */
   uint64_t files_apart_ms_max;
+  /*
+   * Not 0: approval is on, and the file's generation is not known to be the newest. This many custodians
+   * must have accepted the file's hash on the node that restores it (approval.proto).
+   */
+  uint32_t acceptance_threshold;
 };
 #define NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__show_backup_response__descriptor) \
-    , NULL, 0, {0,NULL}, 0, 0 }
+    , NULL, 0, {0,NULL}, 0, 0, 0 }
 
 
 /*

@@ -75,6 +75,7 @@ typedef enum _Novakms__V1__ErrorReason {
   NOVAKMS__V1__ERROR_REASON__ERROR_REASON_PROOF_REFUSED = 9,
   /*
    * PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+   * FAILED_PRECONDITION: too few custodians have accepted a backup of a retired generation.
    */
   NOVAKMS__V1__ERROR_REASON__ERROR_REASON_APPROVAL_REQUIRED = 10,
   /*

@@ -33,7 +33,8 @@ typedef enum _novakms_v1_ErrorReason {
     novakms_v1_ErrorReason_ERROR_REASON_SIGNATURE_EXPIRED = 8,
     /* PERMISSION_DENIED: a custodian's response to a challenge is wrong or late. */
     novakms_v1_ErrorReason_ERROR_REASON_PROOF_REFUSED = 9,
-    /* PERMISSION_DENIED: the rules of approval deny the master secret to the calling node. */
+    /* PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+ FAILED_PRECONDITION: too few custodians have accepted a backup of a retired generation. */
     novakms_v1_ErrorReason_ERROR_REASON_APPROVAL_REQUIRED = 10,
     /* UNAVAILABLE: the node is reading an owner, or checking a signature, on chain. Call again soon. */
     novakms_v1_ErrorReason_ERROR_REASON_CHAIN_CHECK_PENDING = 11,

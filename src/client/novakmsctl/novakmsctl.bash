@@ -36,6 +36,7 @@ _novakmsctl_values() {
     *' --associated-data-file') echo 'FILE' ;;
     *' --at') echo '' ;;
     *' --attestation-root') echo '' ;;
+    *' --backup') echo '' ;;
     *' --before') echo '' ;;
     *' --chain-id') echo '' ;;
     *' --chain-rpc') echo '' ;;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes the text of an approval or a withdrawal (approval_claim.h). */
+/* Writes the text of a custodian's decision (approval_claim.h). */
 #include "formats/approval_claim.h"
 
 #include <inttypes.h>
@@ -18,10 +18,13 @@ struct span approval_claim_write(const struct approval_claim *claim,
     if (claim->until_unix_s != 0) {
         (void)snprintf(until, sizeof(until), ":%" PRIu64, claim->until_unix_s);
     }
+    const char *verb = claim->is_backup           ? "AcceptBackup"
+                       : claim->until_unix_s != 0 ? "Approve"
+                                                  : "Withdraw";
     int len = snprintf(out, APPROVAL_CLAIM_TEXT_BYTES,
-                       "NovaKMS:%s:v1:%" PRIu64 ":%s:secret=0x%s:measurement=0x%s%s\n",
-                       claim->until_unix_s != 0 ? "Approve" : "Withdraw", claim->chain_id,
-                       wallet_format(&claim->kms_registry, registry), hash, measurement, until);
+                       "NovaKMS:%s:v1:%" PRIu64 ":%s:secret=0x%s:%s=0x%s%s\n", verb,
+                       claim->chain_id, wallet_format(&claim->kms_registry, registry), hash,
+                       claim->is_backup ? "backup" : "measurement", measurement, until);
     ASSERT(len > 0 && len < APPROVAL_CLAIM_TEXT_BYTES);
     return span_str(out);
 }

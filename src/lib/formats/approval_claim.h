@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text at the start of the challenge with which a custodian approves code or withdraws an approval
- * (proto/novakms/v1/approval.proto). Nobody parses it: the node and the custodian's client each write it, and
- * the client reveals the nonce only if the two texts are equal. Any thread. */
+/* The text at the start of the challenge with which a custodian approves code, withdraws an approval or accepts
+ * a backup (proto/novakms/v1/approval.proto). Nobody parses it: the node and the custodian's client each write it,
+ * and the client reveals the nonce only if the two texts are equal. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -18,6 +18,7 @@ struct approval_claim {
     uint8_t secret_hash[32]; /* Of generation 0. */
     uint8_t measurement[32];
     uint64_t until_unix_s; /* 0: a withdrawal. */
+    bool is_backup;        /* `measurement` is the hash of a backup. */
 };
 
 /* Writes the line, with its line feed, and returns it without the NUL. */

@@ -24,6 +24,7 @@ enum audit_lane { AUDIT_LANE_MAP(AUDIT_LANE_ENUM) AUDIT_LANE_COUNT };
     X(SHARE_CONFIRMED, "share.confirmed", CHANGES, false)          \
     X(SHARE_SUBMITTED, "share.submitted", CHANGES, true)           \
     X(BACKUP_TAKEN, "backup.taken", ACCESS, false)                 \
+    X(BACKUP_ACCEPTED, "backup.accepted", CHANGES, false)          \
     X(RESTORE_STARTED, "restore.started", CHANGES, false)          \
     X(RESTORE_FINISHED, "restore.finished", CHANGES, false)        \
     X(DATA_RESUMED, "recovery.resumed", CHANGES, false)            \

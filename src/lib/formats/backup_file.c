@@ -224,6 +224,19 @@ RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *ar
     return backup_chunk_read(&r, out).err == E_OK ? OK : fail_damaged(file, why);
 }
 
+RC backup_file_hash(const struct backup_file *file, struct backup_hash *out, struct status *why) {
+    ASSERT(file->is_whole);
+    for (size_t left = file->count; left > 0; left--) {
+        struct backup_chunk chunk;
+        AUTO(arena_close) struct arena arena = { 0 };
+        arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
+        TRY(backup_file_read(file, left - 1, &arena, &chunk, why));
+        TRY(left == file->count ? backup_hash_begin(out, &file->header, chunk.head)
+                                : backup_hash_add(out, &chunk));
+    }
+    return OK;
+}
+
 /* ---- Publishing ---- */
 
 RC backup_file_sync(const struct backup_file *file, struct status *why) {

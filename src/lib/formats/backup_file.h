@@ -6,7 +6,7 @@
 #include <limits.h>
 
 #include "base/arena.h"
-#include "formats/backup.h"
+#include "formats/backup_hash.h"
 
 /* Embedded; zero is closed. */
 struct backup_file {
@@ -41,6 +41,8 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
 /* Reads a chunk into the arena. IO, NOMEM. */
 RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
                     struct backup_chunk *out, struct status *why);
+/* Reads a complete file, and computes its hash. IO, NOMEM, CRYPTO. */
+RC backup_file_hash(const struct backup_file *file, struct backup_hash *out, struct status *why);
 
 /* Flushes a complete file to disk. IO. */
 RC backup_file_sync(const struct backup_file *file, struct status *why);

@@ -42,6 +42,7 @@ void admission_close(struct admission **admission) {
     }
     secret_close(&a->challenge_key);
     (void)pthread_mutex_destroy(&a->mutex);
+    free(a->acceptances);
     free(a);
     *admission = NULL;
 }

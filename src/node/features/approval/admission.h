@@ -70,6 +70,17 @@ void admission_note_gift(struct admission *admission, const struct approval_gift
 /* Applies the gifts under that root whose secret has authority now. Accepts NULL. */
 void admission_take_gifts(struct admission *admission, const uint8_t root[static KEYS_HASH_BYTES]);
 
+/* ---- Backups ---- */
+
+/* Counts the custodians who have accepted the backup with that hash on this node, under that master secret. Takes
+ * only this module's lock. */
+void admission_count_acceptances(struct admission *admission,
+                                 const uint8_t root[static KEYS_HASH_BYTES],
+                                 const uint8_t hash[static APPROVAL_MEASUREMENT_BYTES],
+                                 uint64_t now_unix_ms, struct approval_tally *out);
+/* Returns how many custodians a decision needs. */
+uint32_t admission_threshold(const struct admission *admission);
+
 /* ---- Periodic work and status ---- */
 
 /* Admits the listed members whose code is approved, tells the other members whom this node admits, and updates

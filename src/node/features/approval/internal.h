@@ -41,6 +41,10 @@ struct admission {
     struct approval_roll roll;
     struct admission_summary summary;
     struct auth_bucket bucket; /* For ApprovalService. */
+    /* Of backups, under acceptance_root. At most APPROVAL_PER_CUSTODIAN_COUNT_MAX for each custodian. */
+    struct approval_decision *acceptances;
+    size_t acceptance_count;
+    uint8_t acceptance_root[KEYS_HASH_BYTES];
 };
 
 /* ---- admission.c ---- */
@@ -57,6 +61,8 @@ struct admission_ledger {
     struct approval_ledger rules;
     struct approval_decision *decisions;
 };
+/* Returns a ledger with this build's custodians and threshold, and no decisions. */
+struct approval_ledger admission_empty_ledger(const struct admission *a);
 /* Reads the decisions that are in the store now. The ledger is empty unless the node serves data. The caller
  * closes *out, also on error. AGAIN: the store was replaced since the view. TOO_BIG, NOMEM, CRYPTO. */
 RC admission_ledger_read(const struct admission *a, const struct admission_view *view,
@@ -71,6 +77,15 @@ bool admission_is_recorded(const struct admission *a, const struct admission_vie
 /* Writes that record, if the node serves data and lacks it. A failure is logged; the next review retries. */
 void admission_record(const struct admission *a, const struct admission_view *view,
                       const struct wallet *wallet);
+
+/* ---- acceptances.c ---- */
+
+/* Like admission_ledger_read, for the acceptances of backups under the view's master secret. NOMEM. */
+RC admission_acceptances_read(struct admission *a, const struct admission_view *view,
+                              struct admission_ledger *out);
+/* Adds an acceptance, and drops those of another master secret. DENIED, with *why from approval_may_add. NOMEM. */
+RC admission_acceptance_add(struct admission *a, const struct admission_view *view,
+                            const struct approval_decision *decision, struct status *why);
 
 /* ---- give.c ---- */
 

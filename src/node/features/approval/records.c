@@ -154,16 +154,21 @@ static RC read_decisions(const struct admission *a, const struct admission_view 
     return ERR(TOO_BIG);
 }
 
+struct approval_ledger admission_empty_ledger(const struct admission *a) {
+    const struct custodians *custodians = a->cfg.custodians;
+    struct approval_ledger ledger = { .custodian_count = custodians->count,
+                                      .threshold = custodians->needed };
+    for (uint32_t i = 0; i < custodians->count; i++) {
+        memcpy(ledger.custodians[i], custodians->at[i].recipient.key, APPROVAL_KEY_BYTES);
+    }
+    return ledger;
+}
+
 RC admission_ledger_read(const struct admission *a, const struct admission_view *view,
                          struct admission_ledger *out) {
-    const struct custodians *custodians = a->cfg.custodians;
     struct admission_view after;
     admission_ledger_close(out);
-    out->rules = (struct approval_ledger){ .custodian_count = custodians->count,
-                                           .threshold = custodians->needed };
-    for (uint32_t i = 0; i < custodians->count; i++) {
-        memcpy(out->rules.custodians[i], custodians->at[i].recipient.key, APPROVAL_KEY_BYTES);
-    }
+    out->rules = admission_empty_ledger(a);
     if (!view->is_serving) {
         return OK;
     }

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "crypto/hkdf.h"
 #include "crypto/random.h"
+#include "dispatch/checks.h"
 #include "features/approval/internal.h"
 #include "formats/approval_claim.h"
 #include "state/audit.h"
@@ -28,6 +29,7 @@ struct run {
     struct admission_ledger ledger;
     uint32_t number; /* Of the custodian. */
     struct approval_decision decision;
+    bool is_backup; /* The ledger and the decision are about backups (acceptances.c). */
 };
 
 static void run_close(struct run *run) {
@@ -51,10 +53,19 @@ static enum service_outcome read_ledger(struct run *run) {
     return rc.err == E_OK ? SERVICE_ANSWERED : fail(run, rc);
 }
 
-/* Like read_ledger, but first waits until the store has every acknowledged decision. */
+static enum service_outcome read_acceptances(struct run *run) {
+    struct rc rc = admission_acceptances_read(run->admission, &run->view, &run->ledger);
+    return rc.err == E_OK ? SERVICE_ANSWERED : fail(run, rc);
+}
+
+/* Like read_ledger, but first waits until the store has every acknowledged decision. Acceptances are local, and
+ * need no wait. */
 static enum service_outcome read_latest(struct run *run) {
     struct service_call *call = run->call;
     admission_look(run->admission, &run->view);
+    if (run->is_backup) {
+        return read_acceptances(run);
+    }
     if (!admission_can_agree(run->admission, &run->view, &call->why)) {
         return SERVICE_FAILED;
     }
@@ -120,7 +131,8 @@ static RC approval_out(const struct run *run, const struct approval_tally *tally
         approval->list[message->n_custodians++] = &one->message;
     }
     *out = message;
-    return bytes_out(arena, tally->measurement, sizeof(tally->measurement), &message->measurement);
+    return bytes_out(arena, tally->measurement, sizeof(tally->measurement),
+                     run->is_backup ? &message->backup_hash : &message->measurement);
 }
 
 static RC list_approvals_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
@@ -183,8 +195,9 @@ enum service_outcome service_list_approvals(struct service_worker *worker,
                                             struct service_call *call,
                                             const Novakms__V1__ListApprovalsRequest *in,
                                             Novakms__V1__ListApprovalsResponse *out) {
-    (void)worker, (void)in;
-    AUTO(run_close) struct run run = { .admission = call->state, .call = call };
+    (void)worker;
+    AUTO(run_close)
+    struct run run = { .admission = call->state, .call = call, .is_backup = in->backups != 0 };
     enum service_outcome outcome = read_latest(&run);
     if (outcome != SERVICE_ANSWERED) {
         return outcome;
@@ -214,13 +227,24 @@ static bool find_custodian(struct run *run, const char *text, struct status *why
 /* Fills run->number, and the fields of run->decision that the custodian chooses. */
 static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in,
                         struct status *why) {
-    if (in == NULL || in->measurement.len != APPROVAL_MEASUREMENT_BYTES ||
-        span_is_zero((struct span){ in->measurement.data, in->measurement.len })) {
-        status_set(why, STATUS_INVALID_ARGUMENT, "measurement: must have %d bytes, not all zero",
-                   APPROVAL_MEASUREMENT_BYTES);
+    run->is_backup = in != NULL && in->backup_hash.len > 0;
+    const struct span subject =
+        in == NULL ? SPAN_EMPTY : service_span(run->is_backup ? in->backup_hash : in->measurement);
+    if (in == NULL || subject.len != APPROVAL_MEASUREMENT_BYTES || span_is_zero(subject)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s: must have %d bytes, not all zero",
+                   run->is_backup ? "backup_hash" : "measurement", APPROVAL_MEASUREMENT_BYTES);
         return false;
     }
-    memcpy(run->decision.measurement, in->measurement.data, APPROVAL_MEASUREMENT_BYTES);
+    if (run->is_backup && (in->measurement.len > 0 || in->until_unix_s == 0)) {
+        status_set(
+            why, STATUS_INVALID_ARGUMENT, "%s",
+            in->measurement.len > 0
+                ? "backup_hash: cannot be given with a measurement"
+                : "until_unix_s: the acceptance of a backup cannot be withdrawn; it ends when "
+                  "it expires or the node exits");
+        return false;
+    }
+    memcpy(run->decision.measurement, subject.ptr, APPROVAL_MEASUREMENT_BYTES);
     run->decision.until_unix_s = in->until_unix_s;
     return find_custodian(run, in->recipient, why);
 }
@@ -241,7 +265,8 @@ static RC write_ticket(const struct run *run, uint64_t issued_at_ms, struct writ
     return approval_decision_write(&run->decision, ticket);
 }
 
-/* The incarnation changes with the master secret, and whenever the store loses its records. */
+/* The incarnation changes with the master secret, and whenever the store loses its records. The salt keeps
+ * the response for a backup from approving code with the same hash, and the reverse. */
 static RC make_nonce(const struct run *run, struct span ticket,
                      uint8_t nonce[static APPROVAL_CLAIM_NONCE_BYTES]) {
     const struct secret *key = &run->admission->challenge_key;
@@ -250,7 +275,8 @@ static RC make_nonce(const struct run *run, struct span ticket,
     TRY(write_span(&info, ticket));
     TRY(write_span(&info, (struct span){ run->view.standing.newest, KEYS_HASH_BYTES }));
     TRY(write_span(&info, (struct span){ run->view.incarnation, STORE_WRITER_BYTES }));
-    const struct hkdf in = { SPAN_LIT("nova-kms:approval:challenge:1"),
+    const struct hkdf in = { span_str(run->is_backup ? "nova-kms:approval:backup-challenge:1"
+                                                     : "nova-kms:approval:challenge:1"),
                              { key->ptr, key->len },
                              writer_span(&info) };
     return hkdf(&in, nonce, APPROVAL_CLAIM_NONCE_BYTES);
@@ -260,7 +286,8 @@ static RC seal_challenge(const struct run *run, struct span ticket, ProtobufCBin
     const struct admission_cfg *cfg = &run->admission->cfg;
     struct approval_claim claim = { .chain_id = cfg->shared->chain_id,
                                     .kms_registry = cfg->shared->kms_registry,
-                                    .until_unix_s = run->decision.until_unix_s };
+                                    .until_unix_s = run->decision.until_unix_s,
+                                    .is_backup = run->is_backup };
     memcpy(claim.secret_hash, run->view.standing.root, sizeof(claim.secret_hash));
     memcpy(claim.measurement, run->decision.measurement, sizeof(claim.measurement));
     /* The arena is wiped when the call ends. */
@@ -333,7 +360,7 @@ RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitAppr
     m->state = run;
     ENSURE(decision_in(run, in->decision, &m->why), INVALID);
     admission_look(run->admission, &run->view);
-    ENSURE(admission_can_agree(run->admission, &run->view, &m->why), UNAVAILABLE);
+    ENSURE(run->is_backup || admission_can_agree(run->admission, &run->view, &m->why), UNAVAILABLE);
     return check_response(run, in).err == E_OK
                ? OK
                : FAIL(&m->why, DENIED,
@@ -376,6 +403,22 @@ static enum service_outcome store_decision(struct run *run) {
     return SERVICE_ANSWERED;
 }
 
+static enum service_outcome store_acceptance(struct run *run) {
+    const struct approval_decision *d = &run->decision;
+    char hash[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
+    const struct rc rc = admission_acceptance_add(run->admission, &run->view, d, &run->call->why);
+    if (rc.err != E_OK) {
+        return rc.err == E_DENIED ? SERVICE_FAILED : fail(run, rc);
+    }
+    hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, hash);
+    LOG(INFO, "approval.backup", "custodian=%" PRIu32 " hash=0x%s until=%" PRIu64, run->number,
+        hash, d->until_unix_s);
+    audit_note(run->admission->cfg.shared->audit, AUDIT_BACKUP_ACCEPTED, NULL,
+               "custodian=%" PRIu32 " hash=0x%s until=%" PRIu64, run->number, hash,
+               d->until_unix_s);
+    return read_acceptances(run);
+}
+
 static enum service_outcome await_majority(const struct service_shared *shared,
                                            struct service_call *call) {
     const struct store *store = service_kv_lock(shared->kv);
@@ -394,6 +437,15 @@ static enum service_outcome await_majority(const struct service_shared *shared,
     return SERVICE_WAITS;
 }
 
+static enum service_outcome replicate_decision(const struct service_shared *shared,
+                                               struct run *run) {
+    if (run->call->written.count == 0 && store_decision(run) != SERVICE_ANSWERED) {
+        return SERVICE_FAILED;
+    }
+    const enum service_outcome outcome = await_majority(shared, run->call);
+    return outcome == SERVICE_ANSWERED ? read_ledger(run) : outcome;
+}
+
 enum service_outcome service_submit_approval(struct service_worker *worker,
                                              struct service_call *call,
                                              const Novakms__V1__SubmitApprovalRequest *in,
@@ -402,11 +454,8 @@ enum service_outcome service_submit_approval(struct service_worker *worker,
     AUTO(run_close) struct run run = *(const struct run *)call->state;
     struct approval_tally tally;
     run.call = call;
-    if (call->written.count == 0 && store_decision(&run) != SERVICE_ANSWERED) {
-        return SERVICE_FAILED;
-    }
-    enum service_outcome outcome = await_majority(worker->shared, call);
-    outcome = outcome == SERVICE_ANSWERED ? read_ledger(&run) : outcome;
+    const enum service_outcome outcome =
+        run.is_backup ? store_acceptance(&run) : replicate_decision(worker->shared, &run);
     if (outcome != SERVICE_ANSWERED) {
         return outcome;
     }

@@ -6,9 +6,12 @@
 #include "dispatch/signed.h"
 #include "features/backup/service.h"
 
+struct admission; /* features/approval/admission.h */
+
 /* One call. */
 struct backup_call {
     struct backup_service *service;
+    struct admission *admission; /* NULL: approval is off. */
     struct rpc_call *call;
     uint64_t now_unix_ms;
     bool is_stranded;

@@ -8,6 +8,7 @@
 #include "features/backup/restorer.h"
 #include "features/backup/service.h"
 #include "formats/backup_claim.h"
+#include "formats/backup_hash.h"
 #include "formats/permission.h"
 
 #define RESTORE_ID_BYTES 16
@@ -34,6 +35,7 @@ struct restore_job {
     uint8_t id[RESTORE_ID_BYTES]; /* The client's restore_id. */
     uint8_t root[KEYS_HASH_BYTES];
     struct backup_header header;
+    struct backup_hash hash; /* Of the parts that are staged so far. */
     uint64_t taken_unix_ms;
     uint64_t begun_unix_ms; /* Of the backup. */
     uint64_t salvage_count;

@@ -5,6 +5,7 @@
 #include "crypto/random.h"
 #include "dispatch/checks.h"
 #include "dispatch/values.h"
+#include "features/approval/feature.h"
 #include "features/backup/feature.h"
 #include "features/backup/restore.h"
 #include "features/backup/steps.h"
@@ -15,6 +16,7 @@
 struct backup_call backup_call_begin(const struct method_call *m) {
     return (struct backup_call){
         .service = backup_service_of(m->env),
+        .admission = admission_of(m->env),
         .call = m->rpc,
         .is_stranded = m->is_stranded,
         .delegate = m->caller.wallet,

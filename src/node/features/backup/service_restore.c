@@ -5,10 +5,13 @@
 
 #include "base/auth_rules.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "dispatch/checks.h"
+#include "features/approval/admission.h"
 #include "features/backup/internal.h"
 #include "features/backup/restore.h"
+#include "keys/generations.h"
 
 #define KEY_COUNT_MAX 256u
 /* A client repeats a part if the response was lost. One that keeps doing so lacks the part that is next. */
@@ -70,6 +73,37 @@ static RC claim_restore(struct method_call *m, struct request *r,
     return backup_claim_submit(m, &r->claim, (struct method_signatures){ .pass = pass });
 }
 
+/* ---- Files of retired generations ---- */
+
+/* Returns true if the file's generation or the custodians vouch for it, or approval is off. */
+static bool may_restore(const struct backup_call *c, bool is_accepted) {
+    struct adoption_standing standing;
+    keys_generation_standing(c->service->cfg.shared->keys, c->root, clock_mono_ms(), &standing);
+    return c->admission == NULL ||
+           adoption_accepts_file(&standing, c->header.secret_hash, is_accepted);
+}
+
+/* Call it when all parts are staged. The hash is the node's own, so no client can name another. */
+static RC check_authority(struct backup_call *c, const struct restore_job *job) {
+    struct approval_tally tally = { 0 };
+    char hash[HEX_TEXT_BYTES(BACKUP_HASH_BYTES)];
+    if (c->admission != NULL) {
+        admission_count_acceptances(c->admission, job->root, job->hash.bytes, c->now_unix_ms,
+                                    &tally);
+    }
+    if (may_restore(c, tally.approved_until_unix_s != 0)) {
+        return OK;
+    }
+    hex_encode((struct span){ job->hash.bytes, sizeof(job->hash.bytes) }, hash);
+    status_set(&c->why, STATUS_FAILED_PRECONDITION,
+               "the backup's generation %s: %" PRIu32 " custodians must run `novakmsctl approve "
+               "--backup HASH`, with HASH from their own records; %" PRIu32 " accepted 0x%s",
+               c->generation < backup_call_newest(c) ? "is retired" : "may be retired",
+               admission_threshold(c->admission), tally.count, hash);
+    c->why.reason = REASON_APPROVAL_REQUIRED;
+    return ERR(DENIED);
+}
+
 /* ---- ShowBackup ---- */
 
 RC backup_claim_show(struct method_call *m, const Novakms__V1__ShowBackupRequest *in) {
@@ -93,6 +127,8 @@ void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupReque
     backup_summary_fill(&r->call, &r->end, &summary);
     out.summary = &summary;
     out.files_apart_ms_max = service_kv_cfg(m->env->shared.kv)->tombstone_retention_ms;
+    out.acceptance_threshold =
+        may_restore(&r->call, false) ? 0 : admission_threshold(r->call.admission);
     out.is_truncated = !r->end.is_end;
     out.is_data_held = read_hold(&r->call, hold);
     out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
@@ -238,8 +274,11 @@ static RC start(struct backup_call *c, const struct request *r) {
                                              .header = &c->header,
                                              .end = &r->end,
                                              .salvage_count = r->salvage_count };
+    struct backup_hash hash;
     restore_job_close(&s->restore);
+    TRY(backup_hash_begin(&hash, &c->header, service_span(r->in->end)));
     TRY(restore_job_init(&s->restore, &s->cfg, c->root, &cfg));
+    s->restore->hash = hash;
     LOG(WARN, "backup.restore", "begins records=%" PRIu64 " of_unix_ms=%" PRIu64 " app=%" PRIu64,
         r->end.record_count, r->end.unix_ms, r->wanted.app_id);
     if (r->claim.right == BACKUP_RESTORE_1) {
@@ -263,6 +302,14 @@ static RC find_job(struct backup_call *c, const struct request *r) {
     return span_copy(service_span(r->in->restore_id), s->restore->id, sizeof(s->restore->id));
 }
 
+/* Every part is hashed exactly when it is staged, whichever call or client sends it. */
+static RC stage_next(struct backup_call *c, const struct backup_chunk *chunk,
+                     const struct backup_opened *opened, const struct backup_step *step) {
+    struct restore_job *job = c->service->restore;
+    TRY(backup_restorer_stage(job->restorer, opened, step, &c->why));
+    return backup_hash_add(&job->hash, chunk);
+}
+
 static RC stage(struct backup_call *c, const struct request *r, const struct backup_step *step) {
     struct restore_job *job = c->service->restore;
     const struct backup_chunk chunk = { service_span(r->in->head), service_span(r->in->body) };
@@ -275,8 +322,7 @@ static RC stage(struct backup_call *c, const struct request *r, const struct bac
     TRY(err_class(rc.err) == ERR_PEER ? OK : rc);
     if (r->salvage_count > 0) {
         const struct backup_opened *intact = rc.err == E_OK ? &opened : NULL;
-        return r->in->part == left - 1 ? backup_restorer_stage(job->restorer, intact, step, &c->why)
-                                       : OK;
+        return r->in->part == left - 1 ? stage_next(c, &chunk, intact, step) : OK;
     }
     if (rc.err != E_OK) {
         return FAIL_FOR(&c->why, MALFORMED, BACKUP_DAMAGED,
@@ -285,7 +331,7 @@ static RC stage(struct backup_call *c, const struct request *r, const struct bac
     job->repeat_count = opened.head.number >= left ? job->repeat_count + 1 : 0;
     return job->repeat_count > 0 && job->repeat_count <= REPEAT_COUNT_MAX
                ? OK
-               : backup_restorer_stage(job->restorer, &opened, step, &c->why);
+               : stage_next(c, &chunk, &opened, step);
 }
 
 static RC work(struct backup_call *c, const struct request *r, struct status *waits_for) {
@@ -295,6 +341,9 @@ static RC work(struct backup_call *c, const struct request *r, struct status *wa
     if (backup_restorer_left(job->restorer) > 0) {
         return OK;
     }
+    /* Once records are being written, a refusal would only leave the restore incomplete. */
+    const enum backup_phase phase = backup_restorer_phase(job->restorer);
+    TRY(phase == BACKUP_CHECKING || phase == BACKUP_CHECKED ? check_authority(c, job) : OK);
     struct rc rc = restore_job_advance(job, &step, &c->why);
     if (rc.err == E_AGAIN) {
         *waits_for = c->why;

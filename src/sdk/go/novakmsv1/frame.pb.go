@@ -56,6 +56,7 @@ const (
 	// PERMISSION_DENIED: a custodian's response to a challenge is wrong or late.
 	ErrorReason_ERROR_REASON_PROOF_REFUSED ErrorReason = 9
 	// PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+	// FAILED_PRECONDITION: too few custodians have accepted a backup of a retired generation.
 	ErrorReason_ERROR_REASON_APPROVAL_REQUIRED ErrorReason = 10
 	// UNAVAILABLE: the node is reading an owner, or checking a signature, on chain. Call again soon.
 	ErrorReason_ERROR_REASON_CHAIN_CHECK_PENDING ErrorReason = 11

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The bytes of headers and records in both versions of the backup format. */
 #include "formats/backup.h"
+#include "formats/backup_hash.h"
 #include "store/stamp.h"
 #include "test.h"
 
@@ -99,11 +100,52 @@ static void test_records(void **state) {
                MALFORMED);
 }
 
+static struct backup_hash hash_of(const struct backup_header *header, const char *end,
+                                  const char *const *parts) {
+    struct backup_hash hash;
+    assert_ok(backup_hash_begin(&hash, header, span_str(end)));
+    for (; parts[0] != NULL; parts += 2) {
+        const struct backup_chunk chunk = { span_str(parts[0]), span_str(parts[1]) };
+        assert_ok(backup_hash_add(&hash, &chunk));
+    }
+    return hash;
+}
+
+static void test_the_hash_binds_everything(void **state) {
+    (void)state;
+    const struct backup_header v1 = { .version = BACKUP_VERSION_1 };
+    const struct backup_header v2 = { .version = BACKUP_VERSION_2 };
+    const struct backup_header unproven = { .version = BACKUP_VERSION_2, .is_unproven = true };
+    const char *const whole[] = { "h1", "b1", "h0", "b0", NULL };
+    const struct backup_hash hashes[] = {
+        hash_of(&v2, "end", whole),
+        hash_of(&v1, "end", whole),
+        hash_of(&unproven, "end", whole),
+        hash_of(&v2, "End", whole),
+        hash_of(&v2, "end", (const char *[]){ "h1", "b1", "H0", "b0", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h1", "B1", "h0", "b0", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h1b", "1", "h0", "b0", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h0", "b0", "h1", "b1", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h1", "b1", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h1", "", "h0", "b0", NULL }),
+        hash_of(&v2, "end", (const char *[]){ "h1", "b1", "h1", "b1", "h0", "b0", NULL }),
+    };
+    for (size_t i = 0; i < sizeof(hashes) / sizeof(hashes[0]); i++) {
+        for (size_t k = 0; k < i; k++) {
+            assert_memory_not_equal(hashes[i].bytes, hashes[k].bytes, BACKUP_HASH_BYTES);
+        }
+    }
+    const struct backup_hash salvaged =
+        hash_of(&v2, "end", (const char *[]){ "end", "", "h1", "b1", "h0", "b0", NULL });
+    assert_memory_equal(salvaged.bytes, hashes[0].bytes, BACKUP_HASH_BYTES);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_headers),
         cmocka_unit_test(test_heads_authenticate_the_header),
         cmocka_unit_test(test_records),
+        cmocka_unit_test(test_the_hash_binds_everything),
     };
     return cmocka_run_group_tests_name("backup_format", tests, NULL, NULL);
 }

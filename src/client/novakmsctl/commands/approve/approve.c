@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The approve command. Whoever controls the registry can list a false node, which may swallow a decision or relay
  * the challenge of another. So the command checks the text in each challenge, repeats an approval on every
- * node that does not show it afterwards, and sends a withdrawal to all nodes. */
+ * node that does not show it afterwards, and sends a withdrawal to all nodes. The acceptance of a backup also goes
+ * to all nodes, because they do not replicate it. */
 #include "novakmsctl/commands/approve/approve.h"
 
 #include <inttypes.h>
@@ -60,8 +61,16 @@ static void print_cluster(FILE *out, const struct approval_claim *claim) {
 static void print_approval(const Novakms__V1__Approval *approval, uint32_t threshold) {
     char hash[HASH_TEXT_BYTES];
     char until[TIME_TEXT_BYTES];
-    printf("%s: ", hash_text(span_of(approval->measurement), hash));
-    if (approval->approved_until_unix_s != 0) {
+    const bool is_backup = approval->backup_hash.len > 0;
+    printf("%s: ",
+           hash_text(span_of(is_backup ? approval->backup_hash : approval->measurement), hash));
+    if (is_backup) {
+        printf("%zu of the %" PRIu32 " required custodians have accepted", approval->n_custodians,
+               threshold);
+        const uint64_t until_s = approval->approved_until_unix_s;
+        printf("%s%s\n", until_s != 0 ? "; it can be restored until " : "",
+               until_s != 0 ? time_text(until_s, until) : "");
+    } else if (approval->approved_until_unix_s != 0) {
         printf("approved until %s\n", time_text(approval->approved_until_unix_s, until));
     } else {
         printf("not approved; %zu of the %" PRIu32 " required custodians approve\n",
@@ -119,7 +128,9 @@ static json_t *approval_json(const Novakms__V1__Approval *approval) {
                              ctl_json_text(one->name), "until", ctl_json_u64(one->until_unix_s)));
     }
     uint64_t until_s = approval->approved_until_unix_s;
-    return json_pack("{s:o,s:o,s:o}", "measurement", hash_json(approval->measurement),
+    const bool is_backup = approval->backup_hash.len > 0;
+    return json_pack("{s:o,s:o,s:o}", is_backup ? "backup_hash" : "measurement",
+                     hash_json(is_backup ? approval->backup_hash : approval->measurement),
                      "approved_until", until_s == 0 ? json_null() : ctl_json_u64(until_s),
                      "custodians", custodians);
 }
@@ -173,7 +184,8 @@ static enum ctl_exit find_nodes(const struct ctl_options *o, struct ctl_nodes *n
 /* Returns the node's list, borrowed from *answer, and fills the cluster's fields of *claim. NULL on error. */
 static const approval_list *ask_list(struct ctl_nodes *nodes, struct ctl_node *node,
                                      struct ctl_answer *answer, struct approval_claim *claim) {
-    const Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
+    Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
+    request.backups = claim->is_backup;
     ctl_node_call_approval(nodes, node, &request.base, answer);
     const approval_list *list = (const approval_list *)answer->message;
     if (list == NULL) {
@@ -227,7 +239,7 @@ struct decision {
     bool is_confirmed;
     bool was_approved; /* A node has shown this custodian's approval of the measurement. */
     uint32_t threshold;
-    struct ctl_answer done;   /* The last SubmitApproval that succeeded. */
+    struct ctl_answer done;   /* The last SubmitApproval that succeeded; but see keep(). */
     struct ctl_answer failed; /* The last call that failed. */
 };
 
@@ -238,13 +250,21 @@ static void decision_close(struct decision *d) {
 
 static enum ctl_exit read_claim(const struct ctl_options *o, struct decision *d) {
     static struct ctl_share_file file; /* Too large for the stack. */
-    struct span text = text_setting(o->operands[0]);
+    d->claim.is_backup = o->approve.backup != NULL;
+    struct span text = text_setting(d->claim.is_backup ? o->approve.backup : o->operands[0]);
     struct status why = { 0 };
+    if (d->claim.is_backup && (o->operand_count > 0 || o->approve.withdraw)) {
+        ctl_complain("%s", o->approve.withdraw ? "the acceptance of a backup cannot be withdrawn. "
+                                                 "It ends when it expires or the node exits."
+                                               : "give either MEASUREMENT or --backup.");
+        return CTL_USAGE;
+    }
     if (span_has_prefix(text, SPAN_LIT("0x")) || span_has_prefix(text, SPAN_LIT("0X"))) {
         text = (struct span){ text.ptr + 2, text.len - 2 };
     }
     if (hex_decode(text, d->claim.measurement, HASH_BYTES).err != E_OK) {
-        ctl_complain("MEASUREMENT must be 0x and 64 hex digits.");
+        ctl_complain("%s must be 0x and 64 hex digits.",
+                     d->claim.is_backup ? "--backup" : "MEASUREMENT");
         return CTL_USAGE;
     }
     if (o->approve.withdraw ? o->ttl_ms != 0 : o->ttl_ms > APPROVAL_CLAIM_LIFETIME_S_MAX * 1000) {
@@ -274,8 +294,8 @@ static void describe(FILE *out, const struct decision *d, const approval_list *l
     print_cluster(out, &d->claim);
     (void)fprintf(out, "running      %s\n", hash_text(span_of(list->own_measurement), hash));
     print_waiting(out, list, measurement);
-    (void)fprintf(out, "approve      %s\nuntil        %s\n", hash_text(measurement, hash),
-                  time_text(d->claim.until_unix_s, until));
+    (void)fprintf(out, "%-12s %s\nuntil        %s\n", d->claim.is_backup ? "backup" : "approve",
+                  hash_text(measurement, hash), time_text(d->claim.until_unix_s, until));
 }
 
 static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
@@ -285,6 +305,11 @@ static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
     }
     if (!d->has_cluster) {
         ctl_warn("without --text, only the node says which cluster this is.");
+    }
+    if (d->claim.is_backup) {
+        ctl_warn("Accept only a hash that was recorded before the rotation, and that you have from "
+                 "a source other than the requester. Whoever has the retired generation can forge "
+                 "a backup, including its date.");
     }
     d->has_cluster = true;
     d->is_confirmed = true;
@@ -300,7 +325,10 @@ static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
         return CTL_USAGE;
     }
     describe(terminal, d, list);
-    (void)fprintf(terminal, "This code will get every key of the cluster. Approve it? Type yes: ");
+    (void)fprintf(terminal, "%s Type yes: ",
+                  d->claim.is_backup
+                      ? "This backup can replace keys and data of every application. Accept it?"
+                      : "This code will get every key of the cluster. Approve it?");
     (void)fflush(terminal);
     bool is_yes =
         fgets(answer, sizeof(answer), terminal) != NULL && text_is(text_setting(answer), "yes");
@@ -326,8 +354,19 @@ static uint64_t until_in(const approval_list *list, const uint8_t *measurement, 
     return 0;
 }
 
-/* Moves the outcome of a call into the decision. */
+static size_t count_in(const struct ctl_answer *submitted) {
+    const Novakms__V1__SubmitApprovalResponse *response = (const void *)submitted->message;
+    return response == NULL || response->approval == NULL ? SIZE_MAX
+                                                          : response->approval->n_custodians;
+}
+
+/* Moves the outcome of a call into the decision. For a backup it keeps the lowest count of acceptances, because
+ * any node may get the restore. */
 static void keep(struct decision *d, struct ctl_answer *answer) {
+    if (d->claim.is_backup && answer->message != NULL && count_in(answer) > count_in(&d->done)) {
+        ctl_answer_close(answer);
+        return;
+    }
     struct ctl_answer *place = answer->message != NULL ? &d->done : &d->failed;
     ctl_answer_close(place);
     *place = *answer;
@@ -345,7 +384,8 @@ static bool submit(struct decision *d, struct ctl_node *node, char *recipient) {
     char text[APPROVAL_CLAIM_TEXT_BYTES];
     uint8_t nonce[APPROVAL_CLAIM_NONCE_BYTES];
     decision.recipient = recipient;
-    decision.measurement = (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
+    *(d->claim.is_backup ? &decision.backup_hash : &decision.measurement) =
+        (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
     decision.until_unix_s = d->claim.until_unix_s;
     ask.decision = &decision;
     ctl_node_call_approval(d->nodes, node, &ask.base, &asked);
@@ -392,7 +432,7 @@ static enum ctl_exit decide_on(struct decision *d, struct ctl_node *node,
     uint64_t until_s = until_in(list, d->claim.measurement, custodian->number);
     d->was_approved = d->was_approved || until_s != 0;
     /* A node that shows no approval may still be about to receive a delayed one. */
-    if (!d->options->approve.withdraw && until_s >= d->claim.until_unix_s &&
+    if (!d->options->approve.withdraw && !d->claim.is_backup && until_s >= d->claim.until_unix_s &&
         d->done.message != NULL) {
         return CTL_DONE;
     }
@@ -416,7 +456,8 @@ static enum ctl_exit tell(const struct decision *d) {
     if (d->options->json) {
         return ctl_json_print(approval_json(response->approval));
     }
-    printf("your approval is %s\n", d->options->approve.withdraw ? "withdrawn" : "recorded");
+    printf("your %s is %s\n", d->claim.is_backup ? "acceptance" : "approval",
+           d->options->approve.withdraw ? "withdrawn" : "recorded");
     print_approval(response->approval, d->threshold);
     return CTL_DONE;
 }
@@ -434,9 +475,11 @@ static enum ctl_exit decide(struct decision *d) {
         }
         is_custodian = true;
         enum ctl_exit code = decide_on(d, node, custodian);
-        /* A false node must not keep a withdrawal from the others. */
+        /* A false node must not keep a withdrawal or an acceptance from the others. */
         has_false_node = has_false_node || code == CTL_PERMISSION;
-        if (code != CTL_DONE && !d->options->approve.withdraw) {
+        const bool goes_on =
+            d->options->approve.withdraw || (d->claim.is_backup && code == CTL_PERMISSION);
+        if (code != CTL_DONE && !goes_on) {
             return code;
         }
     }
@@ -493,6 +536,21 @@ static enum ctl_exit approve(struct decision *d) {
     return code;
 }
 
+/* Nodes that the anchor excludes get nothing, and the anchor stays as it is. */
+static enum ctl_exit accept_backup(struct decision *d) {
+    const enum ctl_exit code = find_nodes(d->options, d->nodes);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    for (size_t i = 0; i < d->nodes->count; i++) {
+        const struct ctl_node *node = &d->nodes->at[i];
+        if (node->standing != CTL_NODE_IGNORED && !is_usable(node)) {
+            ctl_warn("warning: %s cannot record the acceptance now.", node->server);
+        }
+    }
+    return decide(d);
+}
+
 /* The anchor changes first, so that the withdrawn code cannot confirm its own withdrawal. */
 static enum ctl_exit withdraw(struct decision *d) {
     struct ctl_trust *trust = d->options->trust;
@@ -512,7 +570,8 @@ static enum ctl_exit withdraw(struct decision *d) {
     }
     if (code == CTL_DONE && !d->was_approved) {
         ctl_warn("warning: you had no approval of this measurement. Compare it with the approvals "
-                 "that `novakmsctl approve` lists.");
+                 "that `novakmsctl approve` lists. If you did approve it, the approval may still "
+                 "count on nodes that the registry hides.");
     }
     if (client_measurements_have(&trust->anchor.accepted, d->claim.measurement)) {
         ctl_warn("warning: this code stays in your anchor, and can get your share. `novakmsctl "
@@ -525,7 +584,8 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
     AUTO(ctl_key_close) struct ctl_key key = { 0 };
     AUTO(decision_close) struct decision d = { .options = o, .nodes = nodes, .key = &key };
     enum ctl_exit code = CTL_DONE;
-    if (o->operand_count > 0) {
+    const bool is_decision = o->operand_count > 0 || o->approve.backup != NULL;
+    if (is_decision) {
         code = read_claim(o, &d);
         code = code == CTL_DONE ? ctl_key_init(&key, o) : code;
     } else if (o->approve.withdraw || o->ttl_ms != 0) {
@@ -536,11 +596,11 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
     if (code != CTL_DONE) {
         return code;
     }
-    if (o->operand_count == 0) {
+    if (!is_decision) {
         code = find_nodes(o, nodes);
         return code == CTL_DONE ? list_approvals(o, nodes) : code;
     }
     ctl_trust_warn(o);
-    code = o->approve.withdraw ? withdraw(&d) : approve(&d);
+    code = o->approve.withdraw ? withdraw(&d) : d.claim.is_backup ? accept_backup(&d) : approve(&d);
     return code == CTL_DONE ? tell(&d) : code;
 }

@@ -6,4 +6,5 @@
 
 struct ctl_approve_options {
     bool withdraw;
+    const char *backup; /* The hash to accept, as typed. */
 };

@@ -7,6 +7,9 @@
 static const struct cli_option options[] = {
     { "withdraw", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(approve.withdraw), "",
       "Withdraw your approval of MEASUREMENT." },
+    { "backup", "HASH", NULL, 0, cli_parse_text, CTL_FIELD(approve.backup), "0x and 64 hex digits",
+      "Instead of approving code, let the backup with this hash be restored. Take HASH from a "
+      "record made before the rotation, not from the requester." },
 };
 
 static const struct ctl_option_use approve_options[] = {
@@ -14,6 +17,7 @@ static const struct ctl_option_use approve_options[] = {
     { .name = "ttl", .help = "The approval expires after TIME. Default 1d, at most 30d." },
     { .name = "text", .help = "Accept only the cluster that this text of a share names." },
     { .name = "withdraw" },
+    { .name = "backup", .instead_of_repeating = "run it once for each backup" },
     { .name = "yes" },
     { 0 },
 };

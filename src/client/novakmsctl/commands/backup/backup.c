@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The backup command: takes or resumes a backup, verifies it and replaces the old file. With
- * --check it only verifies a file. */
+ * --check it only verifies a file, and with --hash it only hashes a file. */
 #include "novakmsctl/commands/backup/backup.h"
 
 #include <inttypes.h>
@@ -14,9 +14,12 @@
 #include "novakmsctl/commands/backup/backup_check.h"
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/backup_pipeline.h"
+#include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/run.h"
 
 #define PASS_S 86400u
+#define HASH_TEXT_BYTES (2 + HEX_TEXT_BYTES(BACKUP_HASH_BYTES))
 
 #define RESTART_COUNT_MAX 4u
 /* A backup fails after this many passes over the log without progress, if they had this many bytes. */
@@ -417,20 +420,28 @@ static void confirm(struct taking *t) {
     protobuf_c_message_free_unpacked(response, NULL);
 }
 
+static const char *hash_text(const struct backup_hash *hash, char out[static HASH_TEXT_BYTES]) {
+    out[0] = '0';
+    out[1] = 'x';
+    hex_encode((struct span){ hash->bytes, sizeof(hash->bytes) }, out + 2);
+    return out;
+}
+
 /* kept is the new name of the old file, or empty. */
 static enum ctl_exit print_json(const char *path, const struct backup_file *file,
-                                const Novakms__V1__BackupSummary *summary, const char *kept) {
+                                const Novakms__V1__BackupSummary *summary, const char *kept,
+                                const char *hash) {
     const struct backup_header *header = &file->header;
     char history[HEX_TEXT_BYTES(BACKUP_HISTORY_BYTES)];
     hex_encode((struct span){ header->history, sizeof(header->history) }, history);
     return ctl_json_print(
-        json_pack("{s:o,s:o,s:o,s:o,s:o,s:i,s:b,s:s?,s:o,s:I}", "file", ctl_json_text(path),
+        json_pack("{s:o,s:o,s:o,s:o,s:o,s:i,s:b,s:s?,s:o,s:I,s:s}", "file", ctl_json_text(path),
                   "bytes", ctl_json_u64(file->len), "unix_ms", ctl_json_u64(summary->unix_ms),
                   "apps", ctl_json_u64(summary->apps), "records", ctl_json_u64(summary->records),
                   "version", (int)header->version, "proven", (int)is_proven(header), "history",
                   backup_history_is_known(header->history) ? history : NULL, "kept",
                   kept[0] == '\0' ? json_null() : ctl_json_text(kept), "generation",
-                  (json_int_t)summary->generation));
+                  (json_int_t)summary->generation, "hash", hash));
 }
 
 static void warn_of_result(const struct taking *t) {
@@ -457,7 +468,10 @@ static enum ctl_exit publish(struct taking *t) {
     struct status why = { 0 };
     bool is_superseded =
         file->header.version == BACKUP_VERSION_1 && !o->backup.unproven && has_node_written_old(t);
-    struct rc rc = ctl_destination_publish(&t->to, is_superseded, &why);
+    struct backup_hash hash = { 0 };
+    char shown[HASH_TEXT_BYTES];
+    struct rc rc = backup_file_hash(file, &hash, &why);
+    rc = rc.err == E_OK ? ctl_destination_publish(&t->to, is_superseded, &why) : rc;
     if (rc.err != E_OK) {
         if (t->to.kept[0] != '\0') {
             ctl_warn("the previous file is kept as %s.", t->to.kept);
@@ -470,11 +484,12 @@ static enum ctl_exit publish(struct taking *t) {
     warn_of_result(t);
     if (o->json) {
         return print_json(o->backup.unproven ? t->to.path : o->operands[0], file, &t->summary,
-                          t->to.kept);
+                          t->to.kept, hash_text(&hash, shown));
     }
     if (!t->to.is_stdout || isatty(STDERR_FILENO) != 0) {
-        (void)fprintf(t->to.is_stdout ? stderr : stdout, "%s, %" PRIu64 " KiB\n",
-                      ctl_summary_text(&t->summary, text), file->len / 1024);
+        (void)fprintf(t->to.is_stdout ? stderr : stdout, "hash %s\n%s, %" PRIu64 " KiB\n",
+                      hash_text(&hash, shown), ctl_summary_text(&t->summary, text),
+                      file->len / 1024);
     }
     return CTL_DONE;
 }
@@ -517,7 +532,10 @@ static enum ctl_exit run_check(struct ctl_taker *taker) {
     struct status why = { 0 };
     AUTO(backup_file_close) struct backup_file file = { 0 };
     AUTO(novakms_free) struct novakms_result *result = NULL;
+    struct backup_hash hash = { 0 };
+    char shown[HASH_TEXT_BYTES];
     struct rc rc = open_complete(&file, path, &why);
+    rc = rc.err == E_OK ? backup_file_hash(&file, &hash, &why) : rc;
     enum ctl_exit code = rc.err == E_OK ? sign_pass(taker) : complain(rc, &why);
     if (code != CTL_DONE) {
         return code;
@@ -527,7 +545,7 @@ static enum ctl_exit run_check(struct ctl_taker *taker) {
         return code == CTL_USAGE ? CTL_OTHER : code; /* The file is wrong, not the command line. */
     }
     if (taker->o->json) {
-        return print_json(path, &file, &summary, "");
+        return print_json(path, &file, &summary, "", hash_text(&hash, shown));
     }
     printf("%s, %" PRIu64 " KiB: intact%s\n", ctl_summary_text(&summary, text), file.len / 1024,
            is_proven(&file.header) ? "" : ", but not proven to hold every acknowledged write");
@@ -553,4 +571,40 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
     ctl_destination_close(&t->to);
     free(t);
     return code;
+}
+
+/* ---- backup --hash ---- */
+
+static RC hash_path(const struct ctl_options *o, struct backup_hash *out, struct status *why) {
+    AUTO(backup_file_close) struct backup_file file = { 0 };
+    AUTO(ctl_salvage_close) struct ctl_salvage salvage = { 0 };
+    if (o->backup.salvage) {
+        TRY(ctl_salvage_open(&salvage, o->operands[0], why));
+        return ctl_salvage_hash(&salvage, out);
+    }
+    TRY(open_complete(&file, o->operands[0], why));
+    return backup_file_hash(&file, out, why);
+}
+
+enum ctl_exit ctl_backup_run(const struct ctl_options *o) {
+    struct backup_hash hash = { 0 };
+    char shown[HASH_TEXT_BYTES];
+    struct status why = { 0 };
+    if (o->backup.hash ? o->backup.check || o->backup.unproven : o->backup.salvage) {
+        ctl_complain("--hash excludes --check and --unproven, and --salvage needs --hash.");
+        return CTL_USAGE;
+    }
+    if (!o->backup.hash) {
+        return ctl_run_call(o, o->command->call, o->command->identity);
+    }
+    const struct rc rc = hash_path(o, &hash, &why);
+    if (rc.err != E_OK) {
+        return complain(rc, &why);
+    }
+    if (o->json) {
+        return ctl_json_print(json_pack("{s:o,s:s}", "file", ctl_json_text(o->operands[0]), "hash",
+                                        hash_text(&hash, shown)));
+    }
+    printf("%s\n", hash_text(&hash, shown));
+    return CTL_DONE;
 }

@@ -7,6 +7,7 @@
 
 struct ctl_backup_options {
     bool check;
+    bool hash;
     bool unproven;
     unsigned scope; /* As in struct permission; 0: not given. */
     bool salvage;

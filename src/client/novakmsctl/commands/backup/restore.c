@@ -2,6 +2,7 @@
 /* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
  * a node from its last part to its first. The node keeps track of the progress. A full
  * restore may have several files; the cluster serves after the last. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,10 +47,11 @@ struct restoring {
     struct span keys[CTL_OPERAND_COUNT_MAX];
     struct backup_wanted wanted;
 
-    bool is_old_node;      /* It knows only signatures of version 1. */
-    bool is_shown;         /* The summary is known. */
-    bool is_truncated;     /* The file's end is lost. */
-    uint64_t apart_ms_max; /* 0: the node restores only one file. */
+    bool is_old_node;              /* It knows only signatures of version 1. */
+    bool is_shown;                 /* The summary is known. */
+    bool is_truncated;             /* The file's end is lost. */
+    uint64_t apart_ms_max;         /* 0: the node restores only one file. */
+    uint32_t acceptance_threshold; /* Not 0: this many custodians must accept the file. */
     Novakms__V1__BackupSummary summary;
     struct backup_claim claim;
     char text[BACKUP_CLAIM_BYTES];
@@ -210,6 +212,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
         r->summary = *answer->summary; /* Only its numbers are used. */
     }
     r->apart_ms_max = answer->files_apart_ms_max;
+    r->acceptance_threshold = answer->acceptance_threshold;
     r->is_truncated = answer->is_truncated != 0;
     *is_held = answer->is_data_held != 0;
     if (answer->hold_id.len == sizeof(terms->hold)) {
@@ -242,6 +245,14 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
             "warning: this backup is from before the last rotation. Whoever has that older secret "
             "could have forged it, including its date: use only a file from storage that you "
             "trust.");
+    }
+    if (r->acceptance_threshold != 0) {
+        ctl_warn("Approval is on, and this backup's generation is retired or not known to be the "
+                 "newest. "
+                 "The node restores it only after %" PRIu32
+                 " custodians have each run `novakmsctl approve "
+                 "--backup HASH --identity KEY`, with HASH from their own records.",
+                 r->acceptance_threshold);
     }
     if (r->header->is_unproven) {
         ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");

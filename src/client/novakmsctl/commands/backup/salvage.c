@@ -106,6 +106,14 @@ RC ctl_salvage_open(struct ctl_salvage *salvage, const char *path, struct status
                               : FAIL(why, MALFORMED, "%s has no chunk", file_shown(path, shown));
 }
 
+RC ctl_salvage_hash(const struct ctl_salvage *salvage, struct backup_hash *out) {
+    TRY(backup_hash_begin(out, &salvage->header, salvage->parts[salvage->count - 1].head));
+    for (size_t left = salvage->count; left > 0; left--) {
+        TRY(backup_hash_add(out, &salvage->parts[left - 1]));
+    }
+    return OK;
+}
+
 void ctl_salvage_close(struct ctl_salvage *salvage) {
     free(salvage->parts);
     free(salvage->bytes);

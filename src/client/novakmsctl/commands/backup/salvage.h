@@ -2,7 +2,7 @@
 /* Finds what may be chunks in a damaged backup file. Only a node can tell which of them are intact. */
 #pragma once
 
-#include "formats/backup.h"
+#include "formats/backup_hash.h"
 
 /* A zeroed struct is closed. */
 struct ctl_salvage {
@@ -17,4 +17,6 @@ struct ctl_salvage {
 RC ctl_salvage_open(struct ctl_salvage *salvage, const char *path, struct status *why);
 /* Finds the parts in what follows the header. Borrows `chunks`. NOMEM. */
 RC ctl_salvage_scan(struct ctl_salvage *salvage, struct span chunks);
+/* Computes the hash that a node gets if the head of the last part is intact. CRYPTO. */
+RC ctl_salvage_hash(const struct ctl_salvage *salvage, struct backup_hash *out);
 void ctl_salvage_close(struct ctl_salvage *salvage);

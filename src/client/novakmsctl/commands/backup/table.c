@@ -14,6 +14,8 @@ static bool parse_scope(const char *text, void *field) {
 static const struct cli_option options[] = {
     { "check", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(backup.check), "",
       "Take no backup; have a node verify FILE." },
+    { "hash", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(backup.hash), "",
+      "Take no backup; print the hash of FILE. Needs no key and no node." },
     { "unproven", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(backup.unproven), "",
       "For a last or stranded node: write FILE.unproven, which may lack acknowledged writes." },
     { "scope", "SCOPE,...", NULL, 0, parse_scope, CTL_FIELD(backup.scope),
@@ -27,8 +29,15 @@ static const struct cli_option options[] = {
 };
 
 static const struct ctl_option_use backup_options[] = {
-    { .name = "permission" }, { .name = "check" }, { .name = "unproven" },
-    CTL_SIGNING_USES,         { .name = "until" }, { 0 },
+    { .name = "permission" },
+    { .name = "check" },
+    { .name = "hash" },
+    { .name = "salvage",
+      .help = "With --hash: the hash that restore --salvage has for a damaged FILE." },
+    { .name = "unproven" },
+    CTL_SIGNING_USES,
+    { .name = "until" },
+    { 0 },
 };
 
 static const struct ctl_option_use restore_options[] = {
@@ -68,6 +77,7 @@ static const struct ctl_command commands[] = {
         .options = backup_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_until,
+        .run = ctl_backup_run,
         .call = ctl_backup,
         .identity = CTL_IDENTITY_SIGNS,
     },

@@ -436,6 +436,7 @@ export enum ErrorReason {
 
   /**
    * PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+   * FAILED_PRECONDITION: too few custodians have accepted a backup of a retired generation.
    *
    * @generated from enum value: ERROR_REASON_APPROVAL_REQUIRED = 10;
    */
