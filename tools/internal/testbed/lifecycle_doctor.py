@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from devnet_chain import GAS
 from devnet_demo import note
 from devnet_ways import Node
 from lifecycle_model import Violation
@@ -51,7 +52,9 @@ class Finding:
     def send(self) -> None:
         chain, transactions = self.site.net.chain, self.said["transactions"]
         self.site.model.require("doctor", transactions, f"no transaction is printed: {self.said}")
-        calls = [{name: tx[name] for name in ("from", "to", "data")} for tx in transactions]
+        # An estimate is too low if an earlier transaction of the same block changes the registry.
+        calls = [{"gas": hex(GAS), **{name: tx[name] for name in ("from", "to", "data")}}
+                 for tx in transactions]
         chain.confirm([chain.rpc("eth_sendTransaction", call) for call in calls])
 
 
