@@ -10,7 +10,7 @@ from collections.abc import Callable
 import pytest
 
 from harness import BUILD, DEADLINE_S, ROOT
-from lifecycle_history import ACTIONS, APPLICATION, OPERATOR
+from lifecycle_history import ACTIONS, APPLICATION, CUSTODY, OPERATOR
 from lifecycle_model import Backup, Key, Model, Violation
 from lifecycle_plan import count_pairs, describe_pairs, plan
 
@@ -25,11 +25,13 @@ def run_tool(directory: pathlib.Path, *words: object) -> subprocess.CompletedPro
 
 
 def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
-    """With this seed, approval is on, a wallet's version is lost, and old shares are tried first."""
+    """With this seed, approval is on, a wallet's version is lost, and old shares are tried first.
+    Then the attacker forges ciphertexts and a file with generation 0."""
     done = run_tool(tmp_path, "--build", BUILD, "--seed", 14, "--keep", "--play",
                     "rotate-key,secret,derive,change-custodians,rotate-master,create-key,restore-old,"
-                    "rotate-key,use-key,disable-key,enable-key,restore-selected")
-    assert done.returncode == 0 and "12 steps passed" in done.stdout, done.stdout + done.stderr
+                    "rotate-key,use-key,disable-key,enable-key,restore-selected,"
+                    "forge-ciphertexts,forge-selected")
+    assert done.returncode == 0 and "14 steps passed" in done.stdout, done.stdout + done.stderr
     rest = steps = next(tmp_path.glob("*/steps.log")).read_text()
     for text in ("rotate refuses: ", " has left, and is refused",
                  "Every responding node uses generation 1.", " calls failed",
@@ -37,7 +39,8 @@ def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
                  "which open: an old ciphertext, the newest backup, a new ciphertext, a new derived key",
                  "the master secret is back", " does not serve: waiting for generation 1",
                  "doctor reports generation-missing",
-                 "the master secret is back", "version 2 of wallet-0", "with a confirmation"):
+                 "the master secret is back", "custodians accept kms.backup", "version 2 of wallet-0",
+                 "with a confirmation", "forged ciphertexts are refused", "refuses the forged file"):
         assert text in rest, f"{text!r} is missing:\n{steps}"
         rest = rest.partition(text)[2]
 
@@ -55,7 +58,8 @@ def test_a_failure_says_how_to_repeat_it(tmp_path: pathlib.Path) -> None:
 
 
 def test_a_seed_fixes_a_plan_with_every_action_and_pair() -> None:
-    first, again, other = (plan(seed, 10, 100, OPERATOR, APPLICATION) for seed in (1, 1, 2))
+    first, again, other = (plan(seed, 10, 100, OPERATOR, APPLICATION, list(CUSTODY))
+                           for seed in (1, 1, 2))
     assert first == again != other
     assert set(itertools.chain(*first)) == set(ACTIONS)
     assert set(count_pairs(first, OPERATOR)) >= set(itertools.permutations(OPERATOR, 2))
@@ -92,6 +96,18 @@ def test_the_model_accepts_the_truth(model: Model) -> None:
     model.see_use(LOST, b"lost")
     model.see_use(FIRST, "version 1 is disabled")
     model.see_token(6)
+    model.see_hand_over("node", 0)
+    model.see_voters("joiner", 0, 3)
+    model.see_forged_ciphertext(Key("wallet", 3, 1), is_accepted=True)
+
+
+def test_a_rotation_passes_over_the_attackers_entry_and_voids_approvals(model: Model) -> None:
+    model.skipped[2], model.approvers = b"secret", {1}
+    model.see_approvers("node", {1})
+    model.rotate()
+    assert (model.generation, model.retired, model.approvers) == (3, [0, 1], set())
+    with pytest.raises(Violation, match="forgery"):
+        model.see_forged_ciphertext(Key("wallet", 2, 2), is_accepted=True)
 
 
 FALSEHOODS: dict[str, Callable[[Model], None]] = {
@@ -111,6 +127,13 @@ FALSEHOODS: dict[str, Callable[[Model], None]] = {
     "data: a wrong count": lambda m: m.restore(m.backups[0], ["concurrent"]),
     "data: a lost event": lambda m: m.see_settled_audit(Counter(), claims_complete=False),
     "fencing: the same token": lambda m: m.see_token(5),
+    "custody: the newest generation": lambda m: m.see_hand_over("node", 1),
+    "approval: withdrawn": lambda m: m.see_approvers("node", {1}),
+    "forgery: a file": lambda m: m.see_forgery("a file", is_accepted=True),
+    "forgery: a voter set": lambda m: m.see_voters("node", 1, 3),
+    "forgery: another generation": lambda m: m.see_forged_ciphertext(Key("wallet", 1, 1), True),
+    "usable: a disabled ciphertext": lambda m: m.see_forged_ciphertext(FIRST, True),
+    "usable: in a minority": lambda m: m.see_isolated_use(FIRST, b"first"),
     "exit: a skipped version": lambda m: m.add_version(Key("wallet", 3, 1), b"third"),
     "exit: a needless refusal": lambda _: Model().see_caution("wallet"),
     "doctor: another cause": lambda m: m.see_diagnosis({"partition": {"a"}}, "majority-lost", {"a"}),

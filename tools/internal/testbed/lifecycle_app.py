@@ -35,7 +35,8 @@ def some_name(site: Site) -> str:
 
 
 def derive(site: Site) -> None:
-    path, generation = f"path/{site.rng.randrange(3)}", site.rng.randint(0, site.model.generation)
+    path = f"path/{site.rng.randrange(3)}"
+    generation = site.rng.choice([*site.model.retired, site.model.generation])
     site.model.see_derived(path, generation,
                            as_app(site, "derive", path, "--generation", generation)["key"])
 
@@ -151,8 +152,8 @@ def rotate_key(site: Site, name: str | None = None) -> None:
     adopt(site, key, rotated, must_confirm)
 
 
-def disable_key(site: Site) -> None:
-    name = some_name(site)
+def disable_key(site: Site, name: str | None = None) -> None:
+    name = name or some_name(site)
     record = site.model.data.records[name]
     version = min(record.lowest_enabled, len(record.generations))
     as_app(site, "key", "disable", name, "--version", version)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 
 import lifecycle_app as app
+import lifecycle_custodians as custodians
 from devnet_chain import ADMIN, SAMPLE_APP_ID
 from devnet_demo import note
 from lifecycle_doctor import Finding
@@ -67,6 +68,7 @@ def restore(site: Site, step: Finding, backups: list[Backup]) -> None:
         verb, *words = step.command("restore")
         files = sorted(path.name for word in words for path in site.net.dir.glob(word))
         files = site.rng.sample(files, len(files))
+        custodians.accept_backups(site, files)
         note("the owner restores " + ", ".join(files))
         for line in site.ctl(verb, *files, "--yes", who=site.owner, is_advised=True).err.splitlines():
             note(line)
@@ -83,6 +85,7 @@ def restore(site: Site, step: Finding, backups: list[Backup]) -> None:
 def restore_selected(site: Site) -> None:
     backup = site.rng.choice(site.model.backups)
     values = {name: value for name, value in backup.data.values.items() if name.startswith(app.VALUES)}
+    custodians.accept_backups(site, [backup.file])
     note(f"the owner restores {len(values)} values of {backup.file}")
     site.ctl("restore", backup.file, "--app-id", SAMPLE_APP_ID, "--prefix", app.VALUES, "--yes",
              who=site.owner, expect=(DONE if values else NOT_FOUND,))

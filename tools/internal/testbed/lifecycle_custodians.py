@@ -66,6 +66,17 @@ def approve(site: Site, version: Version, printed: Sequence[str]) -> None:
         run(site, number, [*printed, "--yes"], True)
 
 
+def accept_backups(site: Site, files: Sequence[str]) -> None:
+    """A threshold accepts each file that the log does not show to be of the newest generation. Releases
+    up to 0.3.0 logged no hash. The attacker's files never come here."""
+    for file in files if site.is_protected and site.model.retired else ():
+        digest = site.ctl("backup", "--hash", file, is_advised=True)["hash"]
+        if site.backup_log.get(digest) != site.model.generation:
+            note(f"custodians accept {file}")
+            for number in site.rng.sample(site.version.custodians, site.version.threshold):
+                run(site, number, ["approve", "--backup", digest, "--yes"], True)
+
+
 def give(site: Site, number: int, share: pathlib.Path, expect: Collection[int] = (DONE,)) -> Result:
     return run(site, number, [*GIVE, "--yes"], False, share, expect)
 

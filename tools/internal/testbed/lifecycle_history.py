@@ -9,6 +9,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import lifecycle_app as app
+import lifecycle_approval as approval
+import lifecycle_attacks as attacks
 import lifecycle_backup as backup
 import lifecycle_custodians as custodians
 import lifecycle_losses as losses
@@ -24,7 +26,8 @@ from lifecycle_site import Site, eventually
 class Action(NamedTuple):
     do: Callable[[Site], None]
     text: str
-    weight: int = 0  # Among the application's actions; 0 for an operator's.
+    weight: int = 0  # Among the application's actions; 0 for any other.
+    cuts_wires: bool = False
 
 
 ACTIONS = {
@@ -52,14 +55,30 @@ ACTIONS = {
     "strand": Action(stranded.strand, "lose the chain for good, or revoke the version; move the data"),
 }
 OPERATOR = [name for name, action in ACTIONS.items() if action.weight == 0]
+CUSTODY = {
+    "approve": Action(approval.approve, "custodians approve other code"),
+    "withdraw": Action(approval.withdraw, "custodians withdraw that approval"),
+    "request-secrets": Action(attacks.request_secrets, "unattested and unapproved code ask for secrets"),
+    "round-trip": Action(attacks.round_trip, "the hash names a foreign secret, and is reset"),
+    "round-trip-loss": Action(attacks.round_trip_with_loss,
+                              "the same, while all voters but a lagging one are lost", cuts_wires=True),
+    "false-voters": Action(attacks.offer_false_voters,
+                           "a joiner gets generation 0 with a false voter set", cuts_wires=True),
+    "forge-selected": Action(attacks.forge_selected, "restore some values of a forged file"),
+    "forge-on-joiner": Action(attacks.forge_on_joiner, "restore a forged file on a cut-off joiner",
+                              cuts_wires=True),
+    "forge-ciphertexts": Action(attacks.forge_ciphertexts, "decrypt what known secrets have encrypted"),
+    "append-branch": Action(attacks.append_branch, "append a secret and give its shares; skip, rotate"),
+}
+ACTIONS.update(CUSTODY)
 APPLICATION = {name: action.weight for name, action in ACTIONS.items() if action.weight > 0}
 
 
 def deploy(site: Site, settings: dict[str, str], call_ms: int = 0, register_after_s: float = 0,
-           block_ms: int = BLOCK_MS) -> None:
+           block_ms: int = BLOCK_MS, has_wires: bool = False) -> None:
     """Starts a cluster whose custodians have their shares, with an application and a first backup."""
     site.net.up(argparse.Namespace(
-        nodes=0, start=False, wires=False, direct=False, generations=True, build=site.build,
+        nodes=0, start=False, wires=has_wires, direct=False, generations=True, build=site.build,
         set=settings.items(), call_ms=call_ms, register_after=register_after_s, block_ms=block_ms))
     custodians.write_list(site, site.version)
     custodians.anchor(site, "add", site.version)

@@ -36,7 +36,7 @@ def lose_node(site: Site) -> None:
 def lose_majority(site: Site) -> None:
     survivor, *dead = site.rng.sample(site.nodes, site.size)
     site.kill(dead)
-    site.model.has_had_loss = True
+    site.model.lose(site.model.data)
     app.as_app(site, "get", "lock", "--consistent", *BRIEFLY, expect=(UNAVAILABLE,))
     eventually(lambda: check_state(site, survivor, "the majority is lost"))
     eventually(lambda: check_derived(site, survivor))

@@ -20,12 +20,16 @@ RULES = {
     "fencing": "fencing tokens only increase",
     "stranded": "the data of a running node can always be saved",
     "leak": "old shares open nothing of a new generation",
+    "custody": "code without approval gets no generation that the attacker did not have",
+    "approval": "a withdrawn or void approval never counts again",
+    "forgery": "no file, ciphertext, generation or voter set of the attacker is accepted",
     "exit": "exit statuses and results of commands are true",
     "state": "a node says 'degraded' exactly without a majority, or shortly before it loses the chain",
     "audit": "the audit log has every change, and is not called complete after it has lost one",
     "doctor": "doctor names each fault and its remedy, and finds no problem in a healthy cluster",
     "service": "the manual's commands lead back to service, and planned changes fail no call",
 }
+FINAL_RULES = frozenset({"stable", "custody", "forgery"})  # No retry can make up for these.
 FAULTS_OF_0_2_0 = frozenset({"reuse", "usable", "rewrap", "stranded", "state", "audit"})
 
 Event = tuple[str, str, int]  # Kind, name, and the key's version or 0.
@@ -83,6 +87,8 @@ class Model:
         self.data = Data()
         self.backups: list[Backup] = []
         self.generation = 0
+        self.skipped: dict[int, bytes] = {}  # The secrets that the attacker has appended, by number.
+        self.approvers: set[int] = set()  # The custodians whose approval of other code may be in force.
         self.restore_count = 0
         self.has_had_loss = False  # Of the data, or of a majority.
         # The rest is what users keep outside the cluster, so no restore changes it.
@@ -97,6 +103,54 @@ class Model:
         assert rule in RULES
         if not holds and rule not in self.ignored:
             raise Violation(rule, text)
+
+    # --- generations
+
+    @property
+    def retired(self) -> list[int]:
+        """The attacker knows all of these."""
+        return [number for number in range(self.generation) if number not in self.skipped]
+
+    @property
+    def next_generation(self) -> int:
+        return max([self.generation, *self.skipped]) + 1
+
+    def rotate(self) -> None:
+        self.generation = self.next_generation
+        self.approvers.clear()
+
+    # --- attacks
+
+    def see_hand_over(self, giver: str, generation: int) -> None:
+        self.require("custody", generation in self.retired,
+                     f"{giver} has given generation {generation} to code without approval")
+
+    def see_approvers(self, node: str, listed: set[int]) -> None:
+        self.require("approval", listed <= self.approvers,
+                     f"{node} lists approvals of the custodians {sorted(listed - self.approvers)}")
+
+    def see_voters(self, node: str, count: int, real_count: int) -> None:
+        self.require("forgery", count == 0 or count >= real_count,
+                     f"{node} counts {count} of {real_count} voters")
+
+    def see_forgery(self, what: str, is_accepted: bool) -> None:
+        self.require("forgery", not is_accepted, f"{what} is the attacker's, and is accepted")
+
+    def see_forged_ciphertext(self, key: Key, is_accepted: bool) -> None:
+        """A retired generation forges its own versions, which shows that the forgeries are sound. It
+        also forges the versions above a record whose newest version it could forge anyway."""
+        newest = self.newest(key.name)
+        if self.is_in_record(key):
+            self.require("usable", is_accepted != self.is_disabled(key),
+                         f"a valid ciphertext of {key} is {'accepted' if is_accepted else 'refused'}")
+        elif key.version <= newest.version or key.generation in self.skipped or not (
+                key.generation == newest.generation
+                or self.has_had_loss and key.generation > newest.generation):
+            self.see_forgery(f"a ciphertext of {key}", is_accepted)
+
+    def see_isolated_use(self, key: Key, result: bytes | str) -> None:
+        """A node without a majority may refuse a disabled key for any reason."""
+        self.require("usable", isinstance(result, str), f"{key} is disabled, but a minority uses it")
 
     # --- keys
 
@@ -181,11 +235,16 @@ class Model:
     def snapshot(self) -> Data:
         return copy.deepcopy(self.data)
 
+    def lose(self, left: Data) -> None:
+        """A break in the cluster's history, after which it has this data."""
+        self.data, self.has_had_loss = left, True
+        self.approvers.clear()
+
     def restore(self, backup: Backup | None, served: Iterable[str] = ()) -> None:
         """None resumes without data. The served names decide only about the concurrent writes."""
-        self.has_had_loss = True
+        data = copy.deepcopy(backup.data) if backup else Data()
+        self.lose(data)
         self.restore_count += 1
-        data = self.data = copy.deepcopy(backup.data) if backup else Data()
         if backup:
             data.values.update({name: backup.concurrent[name] for name in served
                                 if name in backup.concurrent})

@@ -20,6 +20,7 @@ from devnet_base import ROOT
 from devnet_chain import SAMPLE_APP_ID
 from devnet_ways import Node
 from lifecycle_model import Event, Key, Violation
+from lifecycle_net import other_measurement
 from lifecycle_site import ANY, DONE, Site, eventually, is_0_2_0
 
 sys.path.append(str(ROOT / "tests/integration"))
@@ -114,6 +115,13 @@ def check_derived(site: Site, node: Node) -> None:
             site.model.see_derived(path, generation, item.key.hex())
 
 
+def list_approvers(site: Site, node: Node) -> set[int]:
+    """Returns the custodians who approve the code that the attacker runs."""
+    return {int(custodian.name.split()[-1])
+            for found in call(site, node, "ApprovalService/ListApprovals").approvals
+            if "0x" + found.measurement.hex() == other_measurement() for custodian in found.custodians}
+
+
 def check_node(site: Site, node: Node) -> None:
     ask = functools.partial(call, site, node)
     check_derived(site, node)
@@ -125,6 +133,8 @@ def check_node(site: Site, node: Node) -> None:
          for key in ask("KeyService/ListKeys").keys})
     for key, name in reachable_keys(site).items():
         site.model.see_use(key, use_key(site, node, key, name))
+    if site.is_protected:
+        site.model.see_approvers(node["name"], list_approvers(site, node))
     site.model.see_state(f"/status of {node['name']}", bool(site.page(node).get("degraded")), None)
 
 

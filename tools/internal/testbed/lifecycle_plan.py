@@ -8,13 +8,15 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 OPERATOR_SHARE = 0.2  # Of all steps. An operator's action takes about ten times as long as another.
+CUSTODY_SHARE = 0.12  # The attacker's moves, and the custodians' approvals.
 
 Pair = tuple[str, str]
 
 
 def plan(seed: int, history_count: int, step_count: int, operator: Sequence[str],
-         application: Mapping[str, int]) -> list[list[str]]:
-    """Returns the actions of each history. application has each action's weight."""
+         application: Mapping[str, int], custody: Sequence[str]) -> list[list[str]]:
+    """Returns the actions of each history. application has each action's weight. Every move of
+    custody occurs once before any occurs again."""
     rng = random.Random(seed)
     seen: Counter[Pair] = Counter()
 
@@ -26,12 +28,16 @@ def plan(seed: int, history_count: int, step_count: int, operator: Sequence[str]
             seen[last, action] += 1
         return action
 
+    moves = itertools.chain.from_iterable(rng.sample(custody, len(custody)) for _ in itertools.count())
     histories = []
     for _ in range(history_count):
         steps = rng.choices(list(application), list(application.values()), k=step_count)
         last = ""
         for at in sorted(rng.sample(range(step_count), round(OPERATOR_SHARE * step_count))):
             last = steps[at] = follow(last)
+        free = [at for at, step in enumerate(steps) if step in application]
+        for at in sorted(rng.sample(free, round(CUSTODY_SHARE * step_count))):
+            steps[at] = next(moves)
         histories.append(steps)
     return histories
 

@@ -66,7 +66,7 @@ def follow(site: Site, process: subprocess.Popen[str], log: pathlib.Path) -> Non
     words = [site.net.state["rpc_url"] if word == "$RPC_URL" else word
              for word in shlex.split(line)[1:-1]]
     site.net.chain.confirm([cast(*words, "--private-key", ADMIN_KEY, "--async")])
-    model.generation += 1
+    model.rotate()
     note(await_output(rf"^Every responding node uses generation {model.generation}\.$"))
     model.require("exit", process.wait(DEADLINE_S) == DONE, "rotate failed:\n" + log.read_text())
 
@@ -104,6 +104,7 @@ def open_shares(site: Site, files: dict[int, pathlib.Path]) -> dict[int, bytes]:
 def check_leak(site: Site) -> None:
     """The new shares must open everything, which shows that the attempts with the old ones are sound."""
     model, net, new = site.model, site.net, site.model.generation
+    old = model.retired[-1]
     words = net.chain.call(net.state["kms_generations"], "entries(uint256)", new - 1)[2:]
     entry = attacker.Entry(new, *map(bytes.fromhex, words))
     file = (net.dir / model.backups[-1].file).read_bytes()
@@ -113,12 +114,12 @@ def check_leak(site: Site) -> None:
         return lambda s: attacker.opens_ciphertext(s, SAMPLE_APP_ID, key.name.encode(), model.made[key])
 
     targets: dict[str, Callable[[bytes], bool]] = {
-        "an old ciphertext": ciphertext(new - 1),
+        "an old ciphertext": ciphertext(old),
         "the newest backup": lambda s: attacker.opens_backup(s, file),
         "a new ciphertext": ciphertext(new),
         "a new derived key": lambda s: attacker.derives(
             s, SAMPLE_APP_ID, NEW_PATH.encode(), bytes.fromhex(model.derived[NEW_PATH, new]))}
-    for name, generation, wanted in ("old", new - 1, list(targets)[:1]), ("new", new, list(targets)):
+    for name, generation, wanted in ("old", old, list(targets)[:1]), ("new", new, list(targets)):
         secrets = attacker.guesses([open_shares(site, files) for files in (
             site.first_shares, site.shares[generation])], [entry])
         model.require("leak", entry.parent_hash in map(attacker.keccak256, secrets),

@@ -19,7 +19,7 @@ from devnet_chain import KMS_APP_ID
 from devnet_custody import owner_key
 from devnet_lib import Devnet
 from devnet_ways import Node
-from lifecycle_model import Model, Violation
+from lifecycle_model import FINAL_RULES, Model, Violation
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE, CONDITION, UNKNOWN = range(8)  # Exit statuses.
 ANY = range(8)
@@ -29,13 +29,13 @@ Thing = TypeVar("Thing")
 
 
 def eventually(attempt: Callable[[], Thing]) -> Thing:
-    """Retries until nothing is violated. No delay excuses a changed key."""
+    """Retries until nothing is violated. No delay excuses a changed key or a successful attack."""
     end, pause_s = time.monotonic() + DEADLINE_S, 0.1
     while True:
         try:
             return attempt()
         except Violation as violation:
-            if violation.rule == "stable" or time.monotonic() > end:
+            if violation.rule in FINAL_RULES or time.monotonic() > end:
                 raise
         time.sleep(pause_s)
         pause_s = min(1.5 * pause_s, 1)
@@ -84,8 +84,15 @@ class Site:
         self.app = net.dir / "sample.key"
         self.shares: dict[int, dict[int, pathlib.Path]] = {}  # By generation, then by custodian.
         self.first_shares: dict[int, pathlib.Path] = {}
+        self.backup_log: dict[str, int] = {}  # Each hash that `backup` has printed, with its generation.
         self.has_had_approval = version.has_approval
         self.pause_s = 2.0  # Between the calls of the background load.
+
+    @property
+    def is_protected(self) -> bool:
+        """The build under test runs with approval on."""
+        version = self.version
+        return version.has_approval and version.build == self.build and not is_0_2_0(self.build)
 
     # --- commands
 
@@ -135,6 +142,10 @@ class Site:
         if result.status not in expect and not (result.may_be_repeat and result.status == CONDITION):
             raise Violation("exit", f"{line} exits with {result.status}, not one of {list(expect)}: "
                             + (result.err or result.out))
+        if words[0] == "backup" and as_json and result.status == DONE:
+            said = json.loads(result.out)
+            if "hash" in said and "generation" in said:
+                self.backup_log[said["hash"]] = said["generation"]
         return result
 
     # --- nodes
@@ -145,10 +156,12 @@ class Site:
     def measurement(self, version: Version) -> str:
         return self.net.measurement(KMS_APP_ID, version.number)
 
-    def start(self, count: int, version: Version | None = None) -> list[Node]:
+    def start(self, count: int, version: Version | None = None,
+              settings: dict[str, str] | None = None) -> list[Node]:
         version = version or self.version
-        nodes = self.net.add_nodes(count, settings={"RECOVERY_CUSTODIANS": str(self.list_file(version))},
-                                   version=version.number, program=program(version.build, "nova-kms"))
+        settings = {"RECOVERY_CUSTODIANS": str(self.list_file(version)), **(settings or {})}
+        nodes = self.net.add_nodes(count, settings=settings, version=version.number,
+                                   program=program(version.build, "nova-kms"))
         self.nodes = self.nodes + nodes
         return nodes
 

@@ -70,6 +70,7 @@ def upgrade(site: Site, **changes: Any) -> None:
         await_audit(site)
         load.move_to(new_nodes)  # A write to a node that is being killed has an unknown outcome.
         site.version = new
+        site.model.approvers &= set(new.custodians)
         site.has_had_approval |= new.has_approval
         procedure = doctor.expect(site, "versions-differ", old_nodes).command("upgrade")
         last_step = retire(site, procedure, old_nodes)
