@@ -16,6 +16,7 @@ import pytest
 import child_keys
 from approvals import Custodians, Intruder, call, ctl
 from cluster import Cluster
+from devnet_base import http
 from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, CallError, eventually, fails
 from test_approval import World, await_refusal, rotate, set_hash
@@ -173,6 +174,28 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     with fails(INVALID_ARGUMENT, "NAME@GENERATION"):
         decrypt("cards")
     assert decrypt("cards@2").plaintext == b"forged"
+
+
+def test_a_node_that_is_kept_in_the_past_uses_no_approval(tmp_path: pathlib.Path) -> None:
+    """Its clock and its blocks agree, and only the hypervisor's clock is later."""
+    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).file), "REGISTRY_CACHE_TTL_SECONDS": "5"}
+    with Cluster(1, settings, direct=True, generations=True) as cluster:
+        def refusal() -> str:
+            try:
+                call(cluster, 1, "ApprovalService/ListApprovals")
+            except CallError as error:
+                return str(error.message)
+            return ""
+
+        def set_fault(name: str) -> None:
+            assert http(cluster.node(1)["odyn_url"] + "/_sim/attestation", {"fault": name})[0] == 200
+
+        eventually("approvals count", lambda: not refusal(), every_s=0.2)
+        set_fault("later")
+        eventually("they do not", lambda: "generation 0 is the newest" in refusal(), every_s=0.2)
+        assert "older than an attestation document" in cluster.log(cluster.node(1))
+        set_fault("none")
+        eventually("they count again", lambda: not refusal(), every_s=0.2)
 
 
 def test_without_approval_a_round_trip_reuses_no_version(tmp_path: pathlib.Path) -> None:

@@ -13,13 +13,12 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
         return ADOPTION_REFUSE;
     }
     /* A node that was deceived would bring an attacker's records and voters along to the other branch. */
-    const bool may_leave = !offer->requires_approval || offer->is_newest_vouched;
+    const bool may_leave = !offer->requires_approval || offer->is_newest_recovered;
     if (offer->place == ADOPTION_PLACE_BRANCH &&
         !(source == ADOPTION_FROM_CUSTODIANS && may_leave)) {
         return ADOPTION_REFUSE;
     }
-    if (offer->place == ADOPTION_PLACE_OLDER && offer->requires_approval &&
-        source != ADOPTION_FROM_CUSTODIANS && source != ADOPTION_FROM_ADMITTED_MEMBER) {
+    if (offer->place == ADOPTION_PLACE_OLDER && offer->requires_approval && !offer->is_vouched) {
         return ADOPTION_REFUSE;
     }
     if (offer->lacks_pin && offer->place != ADOPTION_PLACE_OLDER) {

@@ -12,6 +12,10 @@ struct approval_scope approval_scope_of(const struct adoption_standing *standing
     return scope;
 }
 
+bool approval_admits(const struct adoption_standing *standing, bool is_same_code, bool is_known) {
+    return is_same_code || (is_known && standing->is_current);
+}
+
 static bool is_in(const struct approval_admission *admission, const struct approval_scope *scope) {
     return scope == NULL || (admission->scope.generation == scope->generation &&
                              generation_hash_equal(admission->scope.root, scope->root));

@@ -44,7 +44,11 @@ struct approval_roll {
 /* Returns the scope of the admissions that a node with that standing makes and honors. */
 struct approval_scope approval_scope_of(const struct adoption_standing *standing);
 
-/* Returns true if the member is admitted, and then counts the admission as used. A scope of NULL matches any. */
+/* Returns true if a node with that standing exchanges data and votes with a member. is_known: the member is on the
+ * roll, or a record admits it. A node that may have missed a rotation trusts only its own code. */
+bool approval_admits(const struct adoption_standing *standing, bool is_same_code, bool is_known);
+
+/* Returns true if the member is on the roll, and then counts the admission as used. A scope of NULL matches any. */
 bool approval_roll_has(struct approval_roll *roll, const struct wallet *wallet,
                        const struct approval_scope *scope);
 /* Admits the member. Returns false if it was admitted already. */

@@ -86,6 +86,12 @@ void rotation_history(const struct rotation *r, bool has_loss, struct adoption_h
     }
 }
 
+bool rotation_report_vouches(const struct rotation_report *member,
+                             const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    const struct rotation_held *theirs = rotation_report_holds(member, hash);
+    return member->source == ADOPTION_FROM_ADMITTED_MEMBER && theirs != NULL && theirs->is_used;
+}
+
 enum adoption_verdict rotation_judge(const struct rotation *r, const struct rotation_held *held,
                                      const struct rotation_report *member) {
     const struct rotation_report *table = member != NULL ? member : &r->own;
@@ -102,7 +108,8 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
         .lacks_pin = !descends(table, hash, r->pin) && !descends(&r->own, r->pin, hash),
         .is_from_other_branch = member != NULL && !rotation_shares_branch(r, member),
         .requires_approval = r->requires_approval,
-        .is_newest_vouched = newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS,
+        .is_vouched = member != NULL ? rotation_report_vouches(member, hash) : held->is_vouched,
+        .is_newest_recovered = newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS,
     };
     if (descends(table, hash, rotation_report_newest(&r->own))) {
         offer.place = ADOPTION_PLACE_DESCENDANT;

@@ -10,6 +10,9 @@ struct rotation_held *rotation_find(struct rotation *r,
                                     const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if a generation that is not in use here may still come into use. */
 bool rotation_is_viable(const struct rotation *r, const struct rotation_held *held);
+/* Returns true if the member is admitted, and uses the generation with that hash. */
+bool rotation_report_vouches(const struct rotation_report *member,
+                             const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Asks core/adoption about a generation in the member's report, or with NULL in the node's own table. */
 enum adoption_verdict rotation_judge(const struct rotation *r, const struct rotation_held *held,
                                      const struct rotation_report *member);

@@ -149,6 +149,8 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
         if (ours != NULL && generation_entry_equal(&ours->entry, &theirs->entry)) {
             ours->is_provisional = false;
             ours->source = ours->source == ADOPTION_FROM_CUSTODIANS ? ours->source : member->source;
+            ours->is_vouched =
+                ours->is_vouched || rotation_report_vouches(member, ours->entry.hash);
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }

@@ -51,7 +51,9 @@ struct rotation_held {
     bool is_abandoned;
     /* It came from custodians' shares, and the chain has not been read since. Reports omit it. */
     bool is_provisional;
-    enum adoption_source source; /* Only in the node's own table. */
+    /* The rest is only in the node's own table. */
+    enum adoption_source source;
+    bool is_vouched; /* As in struct adoption_generation. */
 };
 
 /* What a node tells the other members. It contains no secret. */

@@ -94,6 +94,7 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
     TRY(chain_refresh_head(chain, true, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
     TRY(read_latest(chain, &reads, seen, why));
+    seen->head_unix_ms = chain->head.timestamp_unix_s * 1000;
     while (seen->confirmed_count < seen->latest.count &&
            chain_is_confirmed(chain, &seen->since[seen->confirmed_count])) {
         seen->confirmed_count++;

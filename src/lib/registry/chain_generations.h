@@ -13,6 +13,7 @@ struct chain_generations {
     struct head since[GENERATION_MAX]; /* Where each of them was first seen. */
     size_t confirmed_count;            /* This many of them are confirmed. */
     bool has_confirmed;
+    uint64_t head_unix_ms; /* The timestamp of the block that was read. */
 };
 /* Reads all entries at a new head, so that a reorganization shows. That is one eth_call, and a second one
  * while an entry is new. MALFORMED also if the address has no code, or the contract belongs to another

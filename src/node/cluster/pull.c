@@ -58,6 +58,9 @@ static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data)
     struct op *op = closure_data;
     struct cluster *c = op->cluster;
     const char *fault = answer == NULL ? NULL : cluster_response_fault(op->peer, answer->state);
+    if (answer != NULL && fault == NULL && !cluster_admits(op->peer)) {
+        fault = PEER_NOT_ADMITTED; /* Its admission has ended during a long poll. */
+    }
     if (answer != NULL && fault == NULL) {
         cluster_take_page(op->peer, op->ticket, answer);
     } else if (answer != NULL) {

@@ -174,8 +174,9 @@ RC nsm_attest(struct nsm *nsm, const struct nsm_request *request, struct writer 
     ENSURE(request->nonce.len <= NSM_NONCE_BYTES_MAX, TOO_BIG);
     ENSURE(request->user_data.len <= NSM_USER_DATA_BYTES_MAX, TOO_BIG);
     ENSURE(request->public_key.len <= NSM_KEY_BYTES_MAX, TOO_BIG);
-    const uint64_t now_unix_ms =
-        clock_unix_ms() - (nsm->cfg.fault == NSM_FAULT_EXPIRED ? 4 * HOUR_S * 1000 : 0);
+    const uint64_t now_unix_ms = clock_unix_ms() -
+                                 (nsm->cfg.fault == NSM_FAULT_EXPIRED ? 4 * HOUR_S * 1000 : 0) +
+                                 (nsm->cfg.fault == NSM_FAULT_LATER ? 4 * HOUR_S * 1000 : 0);
     /* The difference wraps if the clock went back. */
     if (now_unix_ms / 1000 - nsm->issued_unix_s > HOUR_S || nsm->issued_fault != nsm->cfg.fault) {
         nsm->issued_unix_s = 0;

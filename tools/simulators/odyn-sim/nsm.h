@@ -19,20 +19,21 @@
 #define NSM_DOCUMENT_BYTES_MAX 6144
 
 /* What can be wrong with a document. Columns: enum suffix, name in options. */
-#define NSM_FAULT_MAP(X)                                                    \
-    X(NONE, "none")                                                         \
-    X(ROOT, "root")           /* The chain has another root. */             \
-    X(CHAIN, "chain")         /* The leaf is not signed by its issuer. */   \
-    X(EXPIRED, "expired")     /* The document and its leaf are 4 h old. */  \
-    X(SIGNATURE, "signature") /* One bit of the signature is wrong. */      \
-    X(NONCE, "nonce")         /* The caller's nonce is ignored. */          \
-    X(WALLET, "wallet")       /* It names another wallet, as if relayed. */ \
+#define NSM_FAULT_MAP(X)                                                                         \
+    X(NONE, "none")                                                                              \
+    X(ROOT, "root")       /* The chain has another root. */                                      \
+    X(CHAIN, "chain")     /* The leaf is not signed by its issuer. */                            \
+    X(EXPIRED, "expired") /* The document and its leaf are 4 h old. */                           \
+    X(LATER, "later")     /* It is dated 4 h ahead, as if the host kept the node in the past. */ \
+    X(SIGNATURE, "signature") /* One bit of the signature is wrong. */                           \
+    X(NONCE, "nonce")         /* The caller's nonce is ignored. */                               \
+    X(WALLET, "wallet")       /* It names another wallet, as if relayed. */                      \
     X(KEY, "key")             /* It has another public key. */
 
 #define NSM_FAULT_ENUM(id, name) NSM_FAULT_##id,
 enum nsm_fault { NSM_FAULT_MAP(NSM_FAULT_ENUM) NSM_FAULT_COUNT };
 #undef NSM_FAULT_ENUM
-#define NSM_FAULT_NAMES "none, root, chain, expired, signature, nonce, wallet or key"
+#define NSM_FAULT_NAMES "none, root, chain, expired, later, signature, nonce, wallet or key"
 
 struct nsm_cfg {
     uint8_t pcrs[NSM_PCR_COUNT][NSM_PCR_BYTES];

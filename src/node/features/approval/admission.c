@@ -171,16 +171,19 @@ bool admission_admits(struct admission *admission, const struct wallet *wallet,
     struct approval_scope scope = { .generation =
                                         keys_generation_newest(a->cfg.shared->keys, root) };
     memcpy(scope.root, root, sizeof(scope.root));
-    if (is_on_roll(a, wallet, &scope)) {
-        return true;
+    const bool is_listed = is_on_roll(a, wallet, &scope);
+    const bool is_same_code = has_own_code(a, wallet);
+    if (is_listed && is_same_code) {
+        return true; /* The usual case needs no view. */
     }
     admission_look(a, &view);
-    bool is_same_code = has_own_code(a, wallet);
     if (!generation_hash_equal(root, view.standing.root) ||
         span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
         return is_same_code; /* The caller chose the root, so it gets no place on the roll. */
     }
-    if (!is_same_code && !admission_is_recorded(a, &view, wallet)) {
+    const bool is_known = (is_listed && scope.generation == view.standing.generation) ||
+                          admission_is_recorded(a, &view, wallet);
+    if (!approval_admits(&view.standing, is_same_code, is_known)) {
         return false;
     }
     admission_add(a, wallet, &view.standing, is_same_code ? "same_code" : "member");

@@ -5,7 +5,7 @@
  *  - its measurement is approved, and a majority of the voters confirms that no withdrawal is missing here;
  *  - it gave this node the newest generation of the secret, or that giver admits it; or
  *  - another admitted member has admitted it, and has written a replicated record of that.
- * An admission lasts until the process exits, or until the next rotation.
+ * An admission lasts until the next rotation. That of other code counts only while the node's generation is current.
  *
  * Any thread, unless a function names one. Never call a function with the store's lock or the rotation's lock.
  * Where a function accepts NULL, that means that approval is off. */

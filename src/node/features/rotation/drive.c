@@ -43,11 +43,32 @@ static bool apply(const struct rotator *self, const uint8_t *root,
     }
     if (confirmed != NULL) {
         rotation_note_chain(r, confirmed);
-        r->fresh_until_ms = fresh_until_ms;
+        r->fresh_until_ms = max_of(r->fresh_until_ms, fresh_until_ms);
         r->served_count = service_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
     return true;
+}
+
+/* The host sets the node's clock and chooses its blocks, so it can keep a node in a past in which a retired generation
+ * is the newest. It cannot set the timestamp of an attestation document. */
+static RC check_block_age(struct rotator *self, struct status *why) {
+    struct writer bytes = { self->document, 0, sizeof(self->document) };
+    struct attestation_document document;
+    if (self->network.block_age_ms_max == 0) {
+        return OK;
+    }
+    TRY(odyn_lease_open(&self->odyn, why));
+    const struct rc rc = odyn_attest(self->odyn.client, SPAN_EMPTY, &bytes, why);
+    odyn_lease_end(&self->odyn);
+    TRY(rc);
+    TRY(attestation_parse(writer_span(&bytes), &document, why));
+    if (document.created_unix_ms > self->seen.head_unix_ms + self->network.block_age_ms_max) {
+        return FAIL(why, EXPIRED,
+                    "the newest block is %" PRIu64 " s older than an attestation document",
+                    (document.created_unix_ms - self->seen.head_unix_ms) / 1000);
+    }
+    return OK;
 }
 
 static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t *awaited,
@@ -57,6 +78,13 @@ static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t
         return FAIL(why, NOMEM, "this node has no space for another master secret; restart it");
     }
     TRY(chain_read_generations(self->chain, &self->seen, why));
+    struct status doubt = { 0 };
+    const struct rc rc = check_block_age(self, &doubt);
+    if (rc.err != E_OK) {
+        status_complete(&doubt, rc);
+        LOG_LIMITED(WARN, "rotation.undated", "reason=\"%s\"", doubt.text);
+        fresh_until_ms = 0;
+    }
     self->confirmed = self->seen.latest;
     self->confirmed.count = self->seen.confirmed_count;
     (void)apply(self, root, &self->confirmed, fresh_until_ms);

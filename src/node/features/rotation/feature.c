@@ -63,6 +63,9 @@ static RC start_cb(struct feature_env *env, void *state) {
         .odyn_url = config->odyn_url,
         .tick_ms = (uint32_t)config->tick_s * 1000,
         .fresh_ms = (config->tick_s + config->registry_cache_ttl_s) * 1000,
+        .block_age_ms_max = config->custodians.requires_approval
+                                ? config->head_stall_s * 1000 + ATTESTATION_SKEW_MS
+                                : 0,
     };
     return rotator_start(state, &network, env->why);
 }

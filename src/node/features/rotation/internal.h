@@ -41,6 +41,7 @@ struct rotator {
     struct odyn_lease odyn;
     struct chain_generations seen;
     struct generation_list confirmed;
+    uint8_t document[ATTESTATION_DOCUMENT_BYTES_MAX];
     struct chain_versions versions;
     struct status versions_failure;
     struct registry_members listed;

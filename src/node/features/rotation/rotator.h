@@ -47,6 +47,8 @@ struct rotator_network {
     const char *odyn_url;
     uint32_t tick_ms;  /* Between reads of the contract while no rotation is in progress. */
     uint64_t fresh_ms; /* A read shows for this long that the newest generation is not retired. */
+    /* With approval on, it shows that only if its block is at most this old by the hypervisor's clock. 0: off. */
+    uint64_t block_age_ms_max;
 };
 /* Starts the thread if the node has the contract. BAD_CONFIG with *why, NOMEM. */
 RC rotator_start(struct rotator *self, const struct rotator_network *network, struct status *why);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/threads.h"
+#include "keys/generations.h"
 #include "takeover/internal.h"
 
 /* ---- The secret ---- */
@@ -63,11 +64,28 @@ bool takeover_pause(void *takeover, uint32_t pause_ms) {
     return !atomic_load(&t->is_stopping);
 }
 
+/* Old nodes prove only generation 0, so they count only while that is not retired. A rotation ends a takeover. */
+static bool may_trust_old_nodes(struct takeover *t) {
+    const struct service_shared *shared = t->cfg.shared;
+    struct adoption_standing standing;
+    uint8_t root[KEYS_HASH_BYTES];
+    (void)pthread_mutex_lock(&t->mutex);
+    memcpy(root, t->hash, sizeof(root));
+    (void)pthread_mutex_unlock(&t->mutex);
+    if (atomic_load(shared->requires_generations)) {
+        (void)service_kv_lock(shared->kv);
+        replica_refuse_takeover(shared->replica, root);
+        service_kv_unlock(shared->kv, false);
+    }
+    keys_generation_standing(shared->keys, root, clock_mono_ms(), &standing);
+    return adoption_has_authority(&standing, root);
+}
+
 static void *thread_main(void *arg) {
     struct takeover *t = arg;
     while (takeover_pause(t, t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE)) {
         bool is_ready = false;
-        if (is_under_way(t, &is_ready)) {
+        if (is_under_way(t, &is_ready) && may_trust_old_nodes(t)) {
             takeover_round(t, is_ready);
         }
         takeover_read_book(t, is_under_way(t, &is_ready));

@@ -262,6 +262,10 @@ static void test_decisions_need_voters_and_authority(void **state) {
     assert_false(approval_may_decide(&newest, &(struct voter_set){ 0 }, &why));
     assert_false(approval_may_decide(&retired, &set, &why));
     assert_non_null(strstr(why.text, "generation 3 is the newest"));
+    assert_true(approval_admits(&newest, false, true));
+    assert_false(approval_admits(&newest, false, false));
+    assert_false(approval_admits(&retired, false, true));
+    assert_true(approval_admits(&retired, true, false));
 }
 
 /* ---- The roll ---- */

@@ -373,6 +373,10 @@ static void test_branches_with_approval(void **state) {
     assert_ok(rotation_skip(&a.r, 2, hashes[2], &why));
     rotate(&a, 3);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
+    rotation_report(&b.r, &report); /* As if the member only held it. */
+    report.held[1].is_used = false;
+    assert_null(rotation_wanted(&a.r, &report));
+    assert_err(rotation_take(&a.r, &report, secrets[2]), DENIED);
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_first_detached(&a.r), 2);
