@@ -25,7 +25,10 @@ const uint8_t *rotation_report_newest(const struct rotation_report *report) {
 bool rotation_is_on_branch(const struct rotation *r,
                            const uint8_t hash[static GENERATION_HASH_BYTES]) {
     const uint8_t *newest = rotation_report_newest(&r->own);
-    return descends(&r->own, newest, hash) || descends(&r->own, hash, newest);
+    /* A node that has missed a rotation can hold both the cluster's next generation and an attacker's. It would
+     * carry records from one branch to the other, and hand the cluster's generation to a deceived node. */
+    return descends(&r->own, newest, hash) ||
+           (!r->requires_approval && descends(&r->own, hash, newest));
 }
 
 bool rotation_shares_branch(const struct rotation *r, const struct rotation_report *member) {

@@ -166,7 +166,8 @@ uint32_t rotation_first_detached(const struct rotation *r);
  * Returns false if the node does not hold it. */
 bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                       struct generation_list *out);
-/* Returns true if the hash is that of the newest generation in use, of an ancestor, or of a held descendant. */
+/* Returns true if the hash is that of the newest generation in use, or of an ancestor. Without approval, a
+ * held descendant counts too. */
 bool rotation_is_on_branch(const struct rotation *r,
                            const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the newest generation in use is the pinned one, or descends from it. */

@@ -356,6 +356,16 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     assert_false(standing.is_current || standing.has_authority);
 }
 
+static void test_held_descendant_is_another_branch_with_approval(void **state) {
+    (void)state;
+    rotation_note_chain(&a.r, &chain);
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    assert_true(rotation_is_on_branch(&a.r, hashes[1]));
+    a.r.requires_approval = true;
+    assert_false(rotation_is_on_branch(&a.r, hashes[1]));
+    assert_true(rotation_is_on_branch(&a.r, hashes[0]));
+}
+
 static void test_branches_with_approval(void **state) {
     (void)state;
     struct adoption_history history;
@@ -461,6 +471,7 @@ int main(void) {
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
+        cmocka_unit_test_setup(test_held_descendant_is_another_branch_with_approval, setup),
         cmocka_unit_test_setup(test_branches_with_approval, setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
