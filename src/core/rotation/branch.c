@@ -84,8 +84,10 @@ void rotation_history(const struct rotation *r, bool has_loss, struct adoption_h
             ancestor = entry->parent_hash;
         }
     }
+    /* The lost voters may have used an entry whose secret never reached this node. */
     for (uint32_t number = out->highest_generation + 1; number <= GENERATION_MAX; number++) {
-        out->highest_generation = r->own.is_skipped[number] ? number : out->highest_generation;
+        const bool exists = r->own.is_skipped[number] || number <= r->chain.count;
+        out->highest_generation = exists ? number : out->highest_generation;
     }
 }
 

@@ -366,6 +366,15 @@ static void test_held_descendant_is_another_branch_with_approval(void **state) {
     assert_true(rotation_is_on_branch(&a.r, hashes[0]));
 }
 
+static void test_a_lost_version_may_have_a_missing_generation(void **state) {
+    (void)state;
+    struct adoption_history history;
+    append_child(1, 0);
+    rotation_note_chain(&a.r, &chain);
+    rotation_history(&a.r, true, &history);
+    assert_true(adoption_may_reuse_version(&history, 0));
+}
+
 static void test_branches_with_approval(void **state) {
     (void)state;
     struct adoption_history history;
@@ -472,6 +481,7 @@ int main(void) {
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
         cmocka_unit_test_setup(test_held_descendant_is_another_branch_with_approval, setup),
+        cmocka_unit_test_setup(test_a_lost_version_may_have_a_missing_generation, setup),
         cmocka_unit_test_setup(test_branches_with_approval, setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
