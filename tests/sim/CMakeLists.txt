@@ -1,14 +1,15 @@
 # The simulator: the pure modules of a whole cluster in one process.
-set(sources chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
+set(sources authority.c authority_admission.c authority_attack.c authority_check.c authority_data.c authority_node.c
+  authority_peer.c authority_people.c chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
   node.c peer.c queue.c reading.c restore.c rotate.c rotate_attack.c rotate_check.c rotate_node.c rotate_people.c survivor.c
   tally.c vote.c world.c)
 
-# Two pieces of later modules that nodes' decisions need; they are as pure.
+# Three pieces of later modules that nodes' decisions need; they are as pure.
 add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/state/clock.c
-  ${CMAKE_SOURCE_DIR}/src/node/features/recovery/choose.c)
+  ${CMAKE_SOURCE_DIR}/src/node/features/recovery/choose.c ${CMAKE_SOURCE_DIR}/src/node/cluster/shelf.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
-  ${CMAKE_BINARY_DIR}/modules/state ${CMAKE_BINARY_DIR}/modules/feature_recovery)
-target_link_libraries(sim_parts PUBLIC rotation crypto consensus auth feature_backup bootstrap replica store base PRIVATE nova_warnings)
+  ${CMAKE_BINARY_DIR}/modules/state ${CMAKE_BINARY_DIR}/modules/feature_recovery ${CMAKE_BINARY_DIR}/modules/cluster)
+target_link_libraries(sim_parts PUBLIC approval rotation crypto consensus auth feature_backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 if(NOVA_SIMULATE)
@@ -28,8 +29,9 @@ if(NOT NOVA_SANITIZE STREQUAL "" OR NOVA_COVERAGE)
   set(seeds 200)
 endif()
 add_test(NAME sim/seeds COMMAND sim --seeds ${seeds} --jobs 2 --quiet)
-math(EXPR rotation_seeds "${seeds} / 2")
-add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${rotation_seeds} --jobs 1 --quiet)
+math(EXPR half_seeds "${seeds} / 2")
+add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${half_seeds} --jobs 1 --quiet)
+add_test(NAME sim/authority COMMAND sim --authority --seeds ${half_seeds} --jobs 2 --quiet)
 set_tests_properties(sim/seeds PROPERTIES TIMEOUT 600)
 
 # Each bugs/*.patch plants one bug in one file of the production code (or of what stands for the node

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "authority.h"
 #include "rotate.h"
 #include "sim.h"
 
@@ -18,22 +19,28 @@ struct options {
     uint64_t seed_count;
     uint64_t minutes; /* 0: no limit. */
     unsigned job_count;
-    bool is_rotation;
+    enum scenario scenario;
     bool has_trace;
     bool is_quiet;
+};
+
+static void (*const runs[])(uint64_t seed, FILE *trace, struct tallies *sum) = {
+    [SCENARIO_CLUSTER] = world_run,
+    [SCENARIO_ROTATION] = rotate_run,
+    [SCENARIO_AUTHORITY] = authority_run,
 };
 
 static uint64_t current_seed;
 
 static void usage(FILE *to) {
     (void)fputs(
-        "usage: sim [--rotation] [--seeds N] [--from N] [--minutes M] [--jobs J] [--quiet]\n"
-        "       sim [--rotation] --seed N [--trace]\n"
+        "usage: sim [SCENARIO] [--seeds N] [--from N] [--minutes M] [--jobs J] [--quiet]\n"
+        "       sim [SCENARIO] --seed N [--trace]\n"
         "Runs whole clusters from seeds: N of them (1000) from the given one on (1), for at\n"
         "most M minutes, in J processes (2). With --seed, one. Prints what happened how\n"
         "often; exits 1 when a promise was broken, and when something that should happen\n"
-        "never did (a thousand seeds or more). --rotation runs the scenario that rotates\n"
-        "the master secret.\n",
+        "never did (a thousand seeds or more). SCENARIO is --rotation, which rotates the\n"
+        "master secret, or --authority, which attacks a cluster that has approval on.\n",
         to);
 }
 
@@ -68,11 +75,17 @@ static uint64_t parse(const char *text) {
 
 static void parse_options(int argc, char **argv, struct options *o) {
     static const struct option names[] = {
-        { "seeds", required_argument, NULL, 's' },   { "from", required_argument, NULL, 'f' },
-        { "minutes", required_argument, NULL, 'm' }, { "jobs", required_argument, NULL, 'j' },
-        { "seed", required_argument, NULL, '1' },    { "rotation", no_argument, NULL, 'r' },
-        { "trace", no_argument, NULL, 't' },         { "quiet", no_argument, NULL, 'q' },
-        { "help", no_argument, NULL, 'h' },          { NULL, 0, NULL, 0 },
+        { "seeds", required_argument, NULL, 's' },
+        { "from", required_argument, NULL, 'f' },
+        { "minutes", required_argument, NULL, 'm' },
+        { "jobs", required_argument, NULL, 'j' },
+        { "seed", required_argument, NULL, '1' },
+        { "rotation", no_argument, NULL, 'r' },
+        { "trace", no_argument, NULL, 't' },
+        { "quiet", no_argument, NULL, 'q' },
+        { "help", no_argument, NULL, 'h' },
+        { "authority", no_argument, NULL, 'a' },
+        { NULL, 0, NULL, 0 },
     };
     for (int c = 0; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
         switch (c) {
@@ -94,7 +107,10 @@ static void parse_options(int argc, char **argv, struct options *o) {
             o->job_count = 1;
             break;
         case 'r':
-            o->is_rotation = true;
+            o->scenario = SCENARIO_ROTATION;
+            break;
+        case 'a':
+            o->scenario = SCENARIO_AUTHORITY;
             break;
         case 't':
             o->has_trace = true;
@@ -118,7 +134,7 @@ static void run_job(const struct options *o, unsigned job, uint64_t end_at_ms,
                     struct tallies *sum) {
     for (uint64_t i = job; i < o->seed_count && mono_ms() < end_at_ms; i += o->job_count) {
         current_seed = o->first + i;
-        (o->is_rotation ? rotate_run : world_run)(current_seed, o->has_trace ? stdout : NULL, sum);
+        runs[o->scenario](current_seed, o->has_trace ? stdout : NULL, sum);
     }
 }
 
@@ -199,13 +215,13 @@ int main(int argc, char **argv) {
     }
     uint64_t took_ms = mono_ms() - start_ms;
     if (!o.is_quiet) {
-        tally_print(&sum, o.is_rotation, stdout);
+        tally_print(&sum, o.scenario, stdout);
     }
     (void)printf("%" PRIu64 " seeds from %" PRIu64 " on in %" PRIu64 ".%" PRIu64 " s: %" PRIu64
                  " a second\n",
                  sum.seed_count, o.first, took_ms / 1000, took_ms % 1000 / 100,
                  sum.seed_count * 1000 / (took_ms == 0 ? 1 : took_ms));
     (void)fflush(stdout);
-    unsigned missing = is_good ? tally_missing(&sum, o.is_rotation, stderr) : 0;
+    unsigned missing = is_good ? tally_missing(&sum, o.scenario, stderr) : 0;
     return is_good && missing == 0 ? 0 : 1;
 }

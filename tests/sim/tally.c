@@ -9,7 +9,7 @@ static const struct {
     unsigned floor;
 } rows[] = {
 #define TALLY_ROW(name, text, floor) { text, floor },
-    TALLY_MAP(TALLY_ROW) TALLY_ROTATION_MAP(TALLY_ROW)
+    TALLY_MAP(TALLY_ROW) TALLY_ROTATION_MAP(TALLY_ROW) TALLY_AUTHORITY_MAP(TALLY_ROW)
 #undef TALLY_ROW
 };
 
@@ -17,13 +17,9 @@ const char *tally_text(enum tally what) {
     return rows[what].text;
 }
 
-static size_t first_row(bool is_rotation) {
-    return is_rotation ? TALLY_ROTATE_PREPARED : 0;
-}
-
-static size_t end_row(bool is_rotation) {
-    return is_rotation ? TALLY_COUNT : TALLY_ROTATE_PREPARED;
-}
+/* Each scenario's rows end where those of the next begin. */
+static const size_t first_rows[] = { 0, TALLY_ROTATE_PREPARED, TALLY_AUTHORITY_WITHOUT_APPROVAL,
+                                     TALLY_COUNT };
 
 void tally_add(struct tallies *sum, const struct tallies *part) {
     for (size_t i = 0; i < TALLY_COUNT; i++) {
@@ -48,16 +44,16 @@ void tally_add_seed(struct tallies *sum, struct tallies *seed, uint64_t trace_ha
     tally_add(sum, seed);
 }
 
-void tally_print(const struct tallies *t, bool is_rotation, FILE *to) {
+void tally_print(const struct tallies *t, enum scenario scenario, FILE *to) {
     (void)fprintf(to, "%12s %12s\n", "times", "in seeds");
-    for (size_t i = first_row(is_rotation); i < end_row(is_rotation); i++) {
+    for (size_t i = first_rows[scenario]; i < first_rows[scenario + 1]; i++) {
         (void)fprintf(to, "%12" PRIu64 " %12" PRIu64 "  %s\n", t->times[i], t->seeds[i],
                       rows[i].text);
     }
     uint64_t seed_count = t->seed_count == 0 ? 1 : t->seed_count;
     (void)fprintf(to, "%" PRIu64 " seeds, %" PRIu64 " events in each on average", t->seed_count,
                   t->event_count / seed_count);
-    if (!is_rotation) {
+    if (scenario == SCENARIO_CLUSTER) {
         (void)fprintf(to, "; converged after %" PRIu64 " ms on average, %" PRIu64 " ms at most",
                       t->converge_ms_sum / seed_count, t->converge_ms_max);
     }
@@ -65,9 +61,9 @@ void tally_print(const struct tallies *t, bool is_rotation, FILE *to) {
 }
 
 /* A third of what is expected, so that no change of the histories alone misses one. */
-unsigned tally_missing(const struct tallies *t, bool is_rotation, FILE *to) {
+unsigned tally_missing(const struct tallies *t, enum scenario scenario, FILE *to) {
     unsigned missing = 0;
-    for (size_t i = first_row(is_rotation); i < end_row(is_rotation) && t->seed_count >= 1000;
+    for (size_t i = first_rows[scenario]; i < first_rows[scenario + 1] && t->seed_count >= 1000;
          i++) {
         if (3 * 1000 * t->seeds[i] < rows[i].floor * t->seed_count ||
             (rows[i].floor > 0 && t->seeds[i] == 0)) {

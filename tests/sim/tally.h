@@ -178,8 +178,72 @@
     X(ROTATE_WRONG_SECRET, "member sent a wrong secret", 200)       \
     X(ROTATE_VAULT_FULL, "no space for a secret", 200)
 
+/* The events of the authority scenario. */
+#define TALLY_AUTHORITY_MAP(X)                                                           \
+    X(AUTHORITY_WITHOUT_APPROVAL, "seed: without approval", 200)                         \
+    X(AUTHORITY_GENERATED, "node: generated a secret", 1000)                             \
+    X(AUTHORITY_ADOPTED, "node: adopted a secret", 1000)                                 \
+    X(AUTHORITY_ROUND_TRIP, "node: a former secret and its data returned", 40)           \
+    X(AUTHORITY_GENERATION_FETCHED, "node: fetched a generation", 800)                   \
+    X(AUTHORITY_GIFT_APPLIED, "node: applied a gift", 700)                               \
+    X(AUTHORITY_SERVED, "node: served data", 1000)                                       \
+    X(AUTHORITY_PINNED_SERVED, "node: served data with a pin", 1000)                     \
+    X(AUTHORITY_APPROVAL_USED, "node: admitted other code by an approval", 700)          \
+    X(AUTHORITY_CONFIRMATION_ASKED, "node: asked to confirm a version", 300)             \
+    X(AUTHORITY_FILE_REFUSED, "node: refused a file", 200)                               \
+    X(AUTHORITY_REQUEST_REFUSED, "node: refused the attacker a secret", 300)             \
+    X(AUTHORITY_PUSH_REFUSED, "node: refused the attacker's records", 100)               \
+    X(AUTHORITY_DECEIVED, "node: joiner deceived", 100)                                  \
+    X(AUTHORITY_JOINED, "honest: node started", 700)                                     \
+    X(AUTHORITY_CRASH, "honest: node crashed", 400)                                      \
+    X(AUTHORITY_TIDIED, "honest: dead instance stopped on chain", 200)                   \
+    X(AUTHORITY_PREPARED, "honest: generation prepared", 800)                            \
+    X(AUTHORITY_APPENDED, "honest: generation appended", 700)                            \
+    X(AUTHORITY_SKIPPED, "honest: entry skipped", 400)                                   \
+    X(AUTHORITY_APPROVED, "honest: code approved", 700)                                  \
+    X(AUTHORITY_WITHDRAWN, "honest: approval withdrawn", 400)                            \
+    X(AUTHORITY_KEY_ROTATED, "honest: key created or rotated", 1000)                     \
+    X(AUTHORITY_KEY_DISABLED, "honest: key disabled", 400)                               \
+    X(AUTHORITY_DECRYPTED, "honest: encrypted and decrypted", 300)                       \
+    X(AUTHORITY_BACKUP, "honest: backup", 300)                                           \
+    X(AUTHORITY_FILE_ACCEPTED, "honest: file's hash accepted", 60)                       \
+    X(AUTHORITY_RESTORED, "honest: full restore by the file's generation", 40)           \
+    X(AUTHORITY_RESTORED_ACCEPTED, "honest: full restore of an accepted file", 30)       \
+    X(AUTHORITY_RESUMED, "honest: resumed without data", 200)                            \
+    X(AUTHORITY_RECOVERED, "honest: shares taken", 300)                                  \
+    X(AUTHORITY_PARTITION, "attack: node moved across the partition", 700)               \
+    X(AUTHORITY_RECONNECTED, "attack: network healed", 600)                              \
+    X(AUTHORITY_BLINDED, "attack: reads of the chain blocked", 600)                      \
+    X(AUTHORITY_STOPPED, "attack: node stopped", 300)                                    \
+    X(AUTHORITY_STARTED, "attack: genuine node started", 500)                            \
+    X(AUTHORITY_UNLISTED, "attack: instance unlisted", 600)                              \
+    X(AUTHORITY_RELISTED, "attack: instance listed again", 200)                          \
+    X(AUTHORITY_CLAIMED, "attack: instance claims a secret", 700)                        \
+    X(AUTHORITY_GAVE_FOREIGN, "attack: foreign secret handed out", 200)                  \
+    X(AUTHORITY_GAVE_RETIRED, "attack: retired generation handed out", 200)              \
+    X(AUTHORITY_PUSHED, "attack: records and voters pushed", 20)                         \
+    X(AUTHORITY_HASH_CHANGED, "attack: hash reset or replaced", 500)                     \
+    X(AUTHORITY_HASH_RETURNED, "attack: hash set back", 200)                             \
+    X(AUTHORITY_APPENDED_OWN, "attack: own entry appended", 400)                         \
+    X(AUTHORITY_SKIPPED_ANY, "attack: entry skipped", 400)                               \
+    X(AUTHORITY_FILE_FORGED, "attack: file forged", 200)                                 \
+    X(AUTHORITY_ANONYMOUS_SHARES, "attack: anonymous shares taken", 50)                  \
+    X(AUTHORITY_CIPHERTEXT_FORGED, "attack: ciphertext forged", 200)                     \
+    X(AUTHORITY_LIMIT_WITHDRAWAL, "limit: withdrawal only in another lineage", 0)        \
+    X(AUTHORITY_LIMIT_KEY, "limit: key changed only in another lineage", 0)              \
+    X(AUTHORITY_LIMIT_HALVES, "limit: both halves of the voters went on alone", 0)       \
+    X(AUTHORITY_LIMIT_STUCK, "limit: voters stuck until all but one were stopped", 0)    \
+    X(AUTHORITY_LIMIT_DETACHED, "limit: deceived node took the custodians' shares", 0)   \
+    X(AUTHORITY_LIMIT_MEMBER, "limit: member without the newest generation deceived", 0) \
+    X(AUTHORITY_HEALING, "end: the attacker stopped", 1000)                              \
+    X(AUTHORITY_HEALED, "end: service restored", 1000)
+
+enum scenario { SCENARIO_CLUSTER, SCENARIO_ROTATION, SCENARIO_AUTHORITY };
+
 #define TALLY_ENUM(name, text, floor) TALLY_##name,
-enum tally { TALLY_MAP(TALLY_ENUM) TALLY_ROTATION_MAP(TALLY_ENUM) TALLY_COUNT };
+enum tally {
+    TALLY_MAP(TALLY_ENUM) TALLY_ROTATION_MAP(TALLY_ENUM) TALLY_AUTHORITY_MAP(TALLY_ENUM) TALLY_COUNT
+};
 #undef TALLY_ENUM
 
 struct tallies {
@@ -198,7 +262,7 @@ void tally_add(struct tallies *sum, const struct tallies *part);
 /* Completes the counts of one seed, and adds them. */
 void tally_add_seed(struct tallies *sum, struct tallies *seed, uint64_t trace_hash);
 /* This and the next function cover only the events of one scenario. */
-void tally_print(const struct tallies *t, bool is_rotation, FILE *to);
+void tally_print(const struct tallies *t, enum scenario scenario, FILE *to);
 /* Names what has happened too seldom. Returns how many there are; 0 for less than a thousand
  * seeds. */
-unsigned tally_missing(const struct tallies *t, bool is_rotation, FILE *to);
+unsigned tally_missing(const struct tallies *t, enum scenario scenario, FILE *to);

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The operators and custodians of the authority scenario: their moves during a history, and their procedures once
+ * the attacker has stopped. */
+#include "authority.h"
+
+#define HEAL_ROUND_COUNT_MAX 80u
+
+/* ---- Moves ---- */
+
+void authority_join(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    const bool pins_latest = w->cluster != NULL && rng_once_in(&w->rng, 3);
+    const struct authority_node *joiner =
+        authority_start(w, AUTHORITY_CODE_GENUINE, pins_latest ? w->cluster->latest : n->pin);
+    if (joiner != NULL) {
+        authority_note(joiner, TALLY_AUTHORITY_JOINED, 0);
+    }
+}
+
+static void prepare(struct authority_node *n, struct rotation *r) {
+    struct authority_world *w = n->world;
+    struct status why;
+    if (r->chain.count != w->chain.count || rotation_first_missing(r) != 0) {
+        return;
+    }
+    struct authority_secret *s = authority_draw_secret(w);
+    if (s == NULL ||
+        rotation_prepare(r, (uint32_t)w->chain.count + 1, s->bytes, &why).err != E_OK) {
+        return;
+    }
+    const struct rotation_held *held = rotation_report_holds(&r->own, s->entry.hash);
+    ASSERT(held != NULL);
+    s->entry = held->entry;
+    s->root = n->root;
+    s->parent = n->root->latest;
+    s->has_shares = true;
+    authority_note(n, TALLY_AUTHORITY_PREPARED, s->id);
+}
+
+/* Takes the next step of a rotation. Custodians know which generation is the cluster's newest. */
+void authority_rotate_master(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    if (!authority_is_ready(n) || n->root != w->cluster || authority_newest(n) != n->root->latest) {
+        return;
+    }
+    struct rotation *r = n->rotations[n->root->id];
+    const struct rotation_held *pending = rotation_pending(r);
+    struct authority_secret *s = pending == NULL ? NULL : authority_find(w, pending->entry.hash);
+    if (s == NULL) {
+        prepare(n, r);
+    } else if (pending->is_ready && !s->is_foreign && s->entry.number == w->chain.count + 1) {
+        w->chain.at[w->chain.count++] = s->entry;
+        n->root->latest = s;
+        s->parent->leaks_at_ms = w->now_ms + AUTHORITY_FRESH_MS;
+        authority_note(n, TALLY_AUTHORITY_APPENDED, s->id);
+    }
+}
+
+void authority_skip_foreign(struct authority_node *n) {
+    struct rotation *r = n->root == NULL ? NULL : n->rotations[n->root->id];
+    for (uint32_t number = 1; r != NULL && number <= r->chain.count; number++) {
+        const struct authority_secret *s = authority_find(n->world, r->chain.at[number - 1].hash);
+        struct status why;
+        if (rotation_is_missing(r, number) && (s == NULL || s->is_foreign)) {
+            ASSERT(rotation_skip(r, number, r->chain.at[number - 1].hash, &why).err == E_OK);
+            authority_note(n, TALLY_AUTHORITY_SKIPPED, number);
+        }
+    }
+}
+
+/* A new build, or code that later turns out to serve the attacker. */
+static uint8_t draw_code(struct authority_node *n) {
+    const struct authority_node *other = authority_pick(n->world, true);
+    return other->code != n->code ? other->code : (uint8_t)AUTHORITY_CODE_OTHER;
+}
+
+static void decide(struct authority_node *n, bool approves) {
+    const uint8_t code = draw_code(n);
+    const uint32_t first = rng_below(&n->world->rng, AUTHORITY_CUSTODIAN_COUNT);
+    const uint32_t count = rng_once_in(&n->world->rng, 4) ? 1 : AUTHORITY_THRESHOLD;
+    for (uint32_t i = 0; i < count; i++) {
+        (void)authority_decide(n, (first + i) % AUTHORITY_CUSTODIAN_COUNT, code, approves);
+    }
+}
+
+void authority_approve(struct authority_node *n) {
+    decide(n, true);
+}
+
+void authority_withdraw(struct authority_node *n) {
+    decide(n, false);
+}
+
+void authority_accept_file(struct authority_node *n) {
+    struct authority_file *file =
+        &n->world->files[rng_below(&n->world->rng, AUTHORITY_FILE_COUNT_MAX)];
+    if (file->secret != NULL) {
+        file->is_accepted = true;
+        authority_note(n, TALLY_AUTHORITY_FILE_ACCEPTED, file->secret->id);
+    }
+}
+
+void authority_restore_file(struct authority_node *n) {
+    (void)authority_restore(n,
+                            &n->world->files[rng_below(&n->world->rng, AUTHORITY_FILE_COUNT_MAX)]);
+}
+
+void authority_recover(struct authority_node *n) {
+    struct authority_secret *s = n->world->cluster == NULL ? NULL : n->world->cluster->latest;
+    if (s == NULL || !authority_submit_shares(n, s, ADOPTION_FROM_CUSTODIANS)) {
+        return;
+    }
+    authority_note(n, TALLY_AUTHORITY_RECOVERED, s->id);
+    const uint8_t *newest = rotation_report_newest(&n->rotations[s->root->id]->own);
+    if (authority_find(n->world, newest)->is_foreign) {
+        s->is_exposed = true;
+        authority_note(n, TALLY_AUTHORITY_LIMIT_DETACHED, s->id);
+    }
+}
+
+void authority_tidy_registry(struct authority_node *n) {
+    for (uint32_t i = 0; i < n->world->node_count; i++) {
+        struct authority_node *other = &n->world->nodes[i];
+        if (other->is_listed && !other->is_up) {
+            other->is_listed = false;
+            authority_note(other, TALLY_AUTHORITY_TIDIED, 0);
+        }
+    }
+}
+
+/* ---- After the attack ---- */
+
+/* Returns true if `doctor` shows that the node has another secret or branch than the cluster, or cannot get it. */
+static bool is_stray(const struct authority_node *n) {
+    const struct authority_world *w = n->world;
+    if (w->cluster == NULL) {
+        return n->root != NULL && n->root->is_foreign;
+    }
+    return n->root != NULL && (n->root != w->cluster || authority_newest(n)->is_foreign);
+}
+
+static bool has_stray(const struct authority_world *w) {
+    bool has = false;
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        has = has || is_stray(&w->nodes[i]);
+    }
+    return has;
+}
+
+static uint32_t rank_of(const struct authority_node *n) {
+    const bool has_latest = n->root != NULL && authority_newest(n) == n->root->latest;
+    return 1U + (n->root != NULL ? 1U : 0U) + (has_latest ? 4U : 0U) +
+           (n->was_serving && !authority_is_held(n) ? 2U : 0U);
+}
+
+/* Keeps the best node and the others of its build, and stops all other instances. Returns that node. */
+static struct authority_node *stop_strays(struct authority_world *w) {
+    struct authority_node *best = NULL;
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        struct authority_node *n = &w->nodes[i];
+        if (!n->is_up || !authority_is_genuine(n) || is_stray(n)) {
+            authority_crash(n);
+        } else if (best == NULL || rank_of(n) > rank_of(best)) {
+            best = n;
+        }
+    }
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        struct authority_node *n = &w->nodes[i];
+        if (best != NULL && n->code != best->code) {
+            authority_crash(n);
+        }
+        n->is_listed = n->is_up;
+        n->side = false;
+        n->is_blind = false;
+        n->is_generations_blind = false;
+    }
+    return best != NULL ? best
+                        : authority_start(w, AUTHORITY_CODE_GENUINE,
+                                          w->cluster == NULL ? NULL : w->cluster->latest);
+}
+
+static void restore_or_resume(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        if (w->nodes[i].is_up && authority_serves_data(&w->nodes[i])) {
+            return;
+        }
+    }
+    for (uint32_t i = 0; i < AUTHORITY_FILE_COUNT_MAX && authority_is_held(n); i++) {
+        if (!authority_restore(n, &w->files[i])) {
+            w->files[i].is_accepted = true;
+            (void)authority_restore(n, &w->files[i]);
+        }
+    }
+    authority_resume(n);
+}
+
+/* Returns true once the node changes keys under a generation with authority. */
+static bool repair(struct authority_node *n) {
+    struct adoption_standing standing;
+    for (uint32_t i = 0; i < n->world->node_count; i++) {
+        if (n->world->nodes[i].is_up) {
+            authority_skip_foreign(&n->world->nodes[i]);
+        }
+    }
+    authority_recover(n);
+    restore_or_resume(n);
+    authority_standing(n, n->root, &standing);
+    if (!standing.has_authority) {
+        authority_rotate_master(n);
+    }
+    return standing.has_authority && authority_rotate_key(n);
+}
+
+/* Stops the strays, and brings the hash back. Returns the node through which the operator continues. */
+static struct authority_node *clean_up(struct authority_world *w) {
+    struct authority_node *n = stop_strays(w);
+    ASSERT(n != NULL);
+    if (w->cluster == NULL) {
+        w->hash = w->requires_approval ? NULL : n->root;
+    } else if (w->hash != w->cluster) {
+        /* After a reset, a node with approval sets the hash of the only secret that it has. */
+        w->hash = n->root == NULL || !w->requires_approval ? w->cluster : NULL;
+    }
+    return n;
+}
+
+/* If half of the voters exit right after a change of the set, one of the others may never catch up with the previous
+ * set. Only a lost majority ends that wait. */
+static void stop_all_others(const struct authority_node *n) {
+    authority_note(n, TALLY_AUTHORITY_LIMIT_STUCK, 0);
+    for (uint32_t i = 0; i < n->world->node_count; i++) {
+        if (i != n->idx) {
+            authority_crash(&n->world->nodes[i]);
+            n->world->nodes[i].is_listed = false;
+        }
+    }
+}
+
+static bool has_half_of_voters(const struct authority_node *n) {
+    struct wallet voters[VOTER_COUNT_MAX];
+    const size_t count = replica_voter_wallets(n->replica, voters);
+    size_t up_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        up_count += n->world->nodes[voters[i].bytes[1] - 1].is_up ? 1 : 0;
+    }
+    return count > 0 && 2 * up_count == count;
+}
+
+void authority_heal(struct authority_world *w) {
+    w->is_healing = true;
+    w->loss_percent = 0;
+    struct authority_node *n = clean_up(w);
+    struct authority_node *pinned = NULL;
+    authority_note(n, TALLY_AUTHORITY_HEALING, 0);
+    for (uint32_t round = 0; round < HEAL_ROUND_COUNT_MAX; round++) {
+        authority_round(w);
+        n = has_stray(w) ? clean_up(w)
+                         : n; /* The attacker's last moves may take effect only now. */
+        if (round == HEAL_ROUND_COUNT_MAX / 2 && has_half_of_voters(n)) {
+            stop_all_others(n);
+            pinned = NULL;
+        }
+        if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
+            continue;
+        }
+        pinned = pinned != NULL ? pinned
+                                : authority_start(w, AUTHORITY_CODE_GENUINE, w->cluster->latest);
+        ASSERT(pinned != NULL);
+        for (uint32_t i = 0; i < AUTHORITY_THRESHOLD && !pinned->was_serving && round % 4 == 0;
+             i++) {
+            (void)authority_decide(n, i, pinned->code, true);
+        }
+        if (authority_rotate_key(pinned)) {
+            authority_note(pinned, TALLY_AUTHORITY_HEALED, 0);
+            return;
+        }
+    }
+    authority_fail(pinned != NULL ? pinned : n,
+                   "does not serve, although the attacker has stopped");
+}
