@@ -34,7 +34,7 @@ bool adoption_accepts_file(const struct adoption_standing *standing,
 /* What may have become of a named key's versions that its record lacks. */
 struct adoption_history {
     bool has_loss; /* The cluster has recorded a break in its history. */
-    /* The highest generation that this node uses, that the chain lists, or that the owner has skipped. */
+    /* The highest generation that this node uses, that the chain may list, or that the owner has skipped. */
     uint32_t highest_generation;
     bool is_ancestor[GENERATION_MAX +
                      1]; /* By number: the newest generation, or an ancestor of it. */

@@ -72,7 +72,8 @@ void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoptio
         out->is_current && generation_hash_equal(out->newest, last_descendant(r, r->pin));
 }
 
-void rotation_history(const struct rotation *r, bool has_loss, struct adoption_history *out) {
+void rotation_history(const struct rotation *r, uint64_t now_ms, bool has_loss,
+                      struct adoption_history *out) {
     const uint8_t *ancestor = rotation_report_newest(&r->own);
     *out = (struct adoption_history){ .has_loss = has_loss,
                                       .highest_generation = rotation_newest(r),
@@ -84,9 +85,11 @@ void rotation_history(const struct rotation *r, bool has_loss, struct adoption_h
             ancestor = entry->parent_hash;
         }
     }
-    /* The lost voters may have used an entry whose secret never reached this node. */
+    /* The lost voters may have used an entry whose secret never reached this node. Once the last read of the chain
+     * is old, any entry may exist. */
+    const bool is_stale = r->fresh_until_ms != 0 && now_ms >= r->fresh_until_ms;
     for (uint32_t number = out->highest_generation + 1; number <= GENERATION_MAX; number++) {
-        const bool exists = r->own.is_skipped[number] || number <= r->chain.count;
+        const bool exists = is_stale || r->own.is_skipped[number] || number <= r->chain.count;
         out->highest_generation = exists ? number : out->highest_generation;
     }
 }

@@ -174,8 +174,10 @@ bool rotation_is_on_branch(const struct rotation *r,
 bool rotation_has_pin(const struct rotation *r);
 /* Describes the newest generation in use, and whether it has authority at that monotonic time. */
 void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out);
-/* Describes the generations that a lost version of a named key may have had. Copies has_loss. */
-void rotation_history(const struct rotation *r, bool has_loss, struct adoption_history *out);
+/* Describes the generations that a lost version of a named key may have had, at that monotonic time. Copies
+ * has_loss. */
+void rotation_history(const struct rotation *r, uint64_t now_ms, bool has_loss,
+                      struct adoption_history *out);
 /* Returns the hash of the report's newest generation in use, which may be the root. */
 const uint8_t *rotation_report_newest(const struct rotation_report *report);
 /* Writes the node's report, as a member that has admitted the node receives it. */

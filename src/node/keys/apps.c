@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
+
 #define NONE UINT32_MAX
 #define PAGE_BYTES ((size_t)4096)
 
@@ -243,6 +245,6 @@ void keys_apps_history(const struct keys_apps *keys, bool has_loss, struct adopt
         *out = (struct adoption_history){ .has_loss = has_loss, .highest_generation = UINT32_MAX };
         return;
     }
-    rotation_history(rotation, has_loss, out);
+    rotation_history(rotation, clock_mono_ms(), has_loss, out);
     keys_rotation_unlock(keys->ring, rotation);
 }

@@ -369,9 +369,15 @@ static void test_held_descendant_is_another_branch_with_approval(void **state) {
 static void test_a_lost_version_may_have_a_missing_generation(void **state) {
     (void)state;
     struct adoption_history history;
+    rotation_note_chain(&a.r, &chain);
+    a.r.fresh_until_ms = 100;
+    rotation_history(&a.r, 99, true, &history);
+    assert_false(adoption_may_reuse_version(&history, 0));
+    rotation_history(&a.r, 100, true, &history);
+    assert_true(adoption_may_reuse_version(&history, 0));
     append_child(1, 0);
     rotation_note_chain(&a.r, &chain);
-    rotation_history(&a.r, true, &history);
+    rotation_history(&a.r, 0, true, &history);
     assert_true(adoption_may_reuse_version(&history, 0));
 }
 
@@ -400,12 +406,12 @@ static void test_branches_with_approval(void **state) {
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_first_detached(&a.r), 2);
 
-    rotation_history(&a.r, true, &history);
+    rotation_history(&a.r, 0, true, &history);
     assert_true(adoption_accepts_lost_version(&history, 1, 3));
     assert_false(adoption_accepts_lost_version(&history, 1, 2));
     assert_false(adoption_accepts_lost_version(&history, 1, 0));
     assert_false(adoption_accepts_lost_version(&history, 1, GENERATION_MAX + 1));
-    rotation_history(&a.r, false, &history);
+    rotation_history(&a.r, 0, false, &history);
     assert_false(adoption_accepts_lost_version(&history, 1, 3));
 }
 
