@@ -93,10 +93,14 @@ bool authority_admits(struct authority_node *n, const struct authority_node *mem
     }
     struct approval_scope scope = { .generation = rotation_newest(n->rotations[n->root->id]) };
     memcpy(scope.root, n->root->entry.hash, sizeof(scope.root));
-    if (approval_roll_has(n->roll, &member->wallet, &scope)) {
+    const bool is_on_roll = approval_roll_has(n->roll, &member->wallet, &scope);
+    const bool has_own_code = is_same_code(n, member);
+    if (is_on_roll && has_own_code) {
         return true;
     }
-    if (!is_same_code(n, member) && !is_recorded(n, member)) {
+    struct adoption_standing standing;
+    authority_standing(n, n->root, &standing);
+    if (!approval_admits(&standing, has_own_code, is_on_roll || is_recorded(n, member))) {
         return false;
     }
     add(n, &member->wallet, n->root);

@@ -195,7 +195,12 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
 /* Fails unless a fork of the voters explains why the node has broken the promise. */
 static void check_limit(const struct authority_node *n, const struct authority_promise *promise,
                         const char *what) {
-    if (promise->has_loss && promise->lineage != authority_lineage(n) && !authority_has_loss(n)) {
+    const struct rotation *r = n->rotations[n->root->id];
+    const bool is_in_old_fork = promise->has_loss && !authority_has_loss(n);
+    /* The other fork has rotated and made the promise since this node's read of the chain, which is still fresh. */
+    const bool is_overtaken =
+        promise->secret->entry.number > r->chain.count && n->world->now_ms < r->fresh_until_ms;
+    if (promise->lineage != authority_lineage(n) && (is_in_old_fork || is_overtaken)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_KEY, 0);
     } else if (n->root->is_split) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_HALVES, 0);

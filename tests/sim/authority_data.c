@@ -58,7 +58,7 @@ static const struct authority_secret *secret_of(const struct authority_node *n,
 }
 
 static void read_history(const struct authority_node *n, struct adoption_history *out) {
-    rotation_history(n->rotations[n->root->id], authority_has_loss(n), out);
+    rotation_history(n->rotations[n->root->id], n->world->now_ms, authority_has_loss(n), out);
 }
 
 /* ---- Calls ---- */
