@@ -140,7 +140,7 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     net.append_generation(3, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
     eventually("the node switches", lambda: world.state().newest_generation == 3, every_s=0.2)
 
-    def give(number: int, custodian: int = 0) -> None:
+    def give(number: int, custodian: int = 0, confirmed: int = 3) -> None:
         digest, nonce = hashlib.sha256(secret).hexdigest(), b""
         text = (f"chain: 84532\nKMSRegistry: {net.state['kms_registry']}\n"
                 f"secret-keccak256: {world.hash.hex()}\nKMSGenerations: {net.state['kms_generations']}\n"
@@ -152,15 +152,16 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
                 cluster, 1, "RecoveryService/GetChallenge",
                 recipient=world.custodians.recipients[custodian]).challenge)
         call(cluster, 1, "RecoveryService/GiveShare", share=secret, text=text, share_number=number,
-             number=custodian, nonce=nonce)
+             number=custodian, nonce=nonce, confirmed_generation=confirmed)
 
     give(1)
-    for number, custodian in (2, 0), (1, 1):
+    for submission in (2, 0), (1, 1), (2, 2, 0), (2, 2, 1):  # Both must declare generation 3 genuine.
         with fails(FAILED_PRECONDITION, "threshold of this build's custodians"):
-            give(number, custodian)
+            give(*submission)
     assert world.state().detached_generation == 0
     give(2, custodian=2)
     assert world.state().detached_generation == 2
+    assert command()["pending"], "a detached generation must not prevent a rotation"
 
     info = struct.pack(">I5sIIBIB", 5, b"cards", 10, 2, 1, 2, 0)
     forged = child_keys.encrypt({

@@ -37,7 +37,6 @@ struct authority_secret {
     struct authority_secret *root;
     struct authority_secret *parent;
     bool is_foreign;      /* The attacker has made it. */
-    bool is_exposed;      /* Custodians have submitted its shares to a deceived node. */
     bool has_shares;      /* A threshold of custodians has them. */
     uint64_t leaks_at_ms; /* When the attacker learns a genuine secret; 0: it is not retired. */
 

@@ -80,8 +80,7 @@ static void check_node(struct authority_node *n) {
                        0);
     }
     const struct authority_secret *latest = n->root->latest;
-    if (n->was_deceived && !authority_is_leaked(w, latest) && !latest->is_exposed &&
-        authority_uses(n, latest)) {
+    if (n->was_deceived && !authority_is_leaked(w, latest) && authority_uses(n, latest)) {
         authority_fail(n, "was deceived, and uses the cluster's newest generation");
     }
     /* A node that has no secret generation cannot tell the cluster from the attacker. */
@@ -164,7 +163,7 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
     /* A review admits as of its proof, so a later withdrawal is concurrent with the admission. */
     const uint32_t end = s == NULL ? n->proof_decision_count : w->decision_count;
     uint32_t custodians[APPROVAL_VALID + 1] = { 0 };
-    if (authority_is_deceived(n) && (s == NULL || authority_is_leaked(w, s) || s->is_exposed)) {
+    if (authority_is_deceived(n) && (s == NULL || authority_is_leaked(w, s))) {
         return;
     }
     if (!authority_is_deceived(n) && authority_is_leaked(w, authority_newest(n))) {

@@ -24,8 +24,9 @@ static bool has_fresh_members(const struct authority_node *n) {
 /* rotator_shares_branch. An attacker's instance claims whatever passes. */
 static bool shares_branch(const struct authority_node *n, const struct authority_node *sender) {
     const struct rotation *r = sender->root == NULL ? NULL : n->rotations[sender->root->id];
-    return r == NULL || rotation_is_on_branch(
-                            r, rotation_report_newest(&sender->rotations[sender->root->id]->own));
+    return r == NULL ||
+           rotation_is_on_branch(r, n->world->now_ms,
+                                 rotation_report_newest(&sender->rotations[sender->root->id]->own));
 }
 
 void authority_voters(const struct authority_node *n, struct voter_set *out) {

@@ -107,14 +107,8 @@ void authority_restore_file(struct authority_node *n) {
 
 void authority_recover(struct authority_node *n) {
     struct authority_secret *s = n->world->cluster == NULL ? NULL : n->world->cluster->latest;
-    if (s == NULL || !authority_submit_shares(n, s, ADOPTION_FROM_CUSTODIANS)) {
-        return;
-    }
-    authority_note(n, TALLY_AUTHORITY_RECOVERED, s->id);
-    const uint8_t *newest = rotation_report_newest(&n->rotations[s->root->id]->own);
-    if (authority_find(n->world, newest)->is_foreign) {
-        s->is_exposed = true;
-        authority_note(n, TALLY_AUTHORITY_LIMIT_DETACHED, s->id);
+    if (s != NULL && authority_submit_shares(n, s, ADOPTION_FROM_CUSTODIANS)) {
+        authority_note(n, TALLY_AUTHORITY_RECOVERED, s->id);
     }
 }
 

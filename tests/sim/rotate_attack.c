@@ -67,7 +67,7 @@ static void check(struct rotate_node *node, const struct attack *attack, bool is
     if (is_pinned && (is_deceived || (r->own.is_complete && newest_idx != attack->real_idx))) {
         rotate_fail(w, "is the newest of a node that pins another", rotation_newest(r));
     }
-    if (newest_idx == attack->real_idx && rotation_is_on_branch(r, own->hash)) {
+    if (newest_idx == attack->real_idx && rotation_is_on_branch(r, 0, own->hash)) {
         rotate_fail(w, "is the attacker's, and a node accepts records from it", own->number);
     }
     if (is_deceived && !node->uses[attack->own_idx]) {

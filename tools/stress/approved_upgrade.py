@@ -214,11 +214,11 @@ def recover(site: Site) -> None:
         net.remove_node(cluster.node(number))
     net.start(node)
     net.await_node(node, harness.DEADLINE_S, may_need_shares=True)
-    submit_skipped(site)  # The lower generation first, as runbooks/generations.md says.
-    site.await_generations("newest_generation", DETACHED)
     for user in site.people:
-        user.give("--switch-branch", generation=NEWEST)
+        user.give(generation=NEWEST)
     cluster.await_ready()
+    submit_skipped(site)
+    site.await_generations("detached_generation", DETACHED)
     restore = "restore", "retired.backup", "--yes", *site.owner
     assert "approve --backup" in operator.run(*restore, code=1).stderr
     digest = operator.run("backup", "--hash", "retired.backup").stdout.strip()

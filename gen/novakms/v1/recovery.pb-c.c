@@ -1461,7 +1461,7 @@ const ProtobufCMessageDescriptor novakms__v1__confirm_share_response__descriptor
   (ProtobufCMessageInit) novakms__v1__confirm_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_descriptors[6] =
 {
   {
     "number",
@@ -1523,8 +1523,21 @@ static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "confirmed_generation",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GiveShareRequest, confirmed_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__give_share_request__field_indices_by_name[] = {
+  5,   /* field[5] = confirmed_generation */
   3,   /* field[3] = nonce */
   0,   /* field[0] = number */
   1,   /* field[1] = share */
@@ -1534,7 +1547,7 @@ static const unsigned novakms__v1__give_share_request__field_indices_by_name[] =
 static const ProtobufCIntRange novakms__v1__give_share_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
 {
@@ -1544,7 +1557,7 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
   "Novakms__V1__GiveShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GiveShareRequest),
-  5,
+  6,
   novakms__v1__give_share_request__field_descriptors,
   novakms__v1__give_share_request__field_indices_by_name,
   1,  novakms__v1__give_share_request__number_ranges,

@@ -315,10 +315,16 @@ struct  Novakms__V1__GiveShareRequest
    * fetched. 0: the same as `number`.
    */
   uint32_t share_number;
+  /*
+   * The number of the node's newest generation, which the custodian declares genuine; or 0. With approval on, a
+   * share of a lower generation on another branch needs that from a threshold of custodians, unless they have
+   * recovered the newest on this node.
+   */
+  uint32_t confirmed_generation;
 };
 #define NOVAKMS__V1__GIVE_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__give_share_request__descriptor) \
-    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__GiveShareResponse

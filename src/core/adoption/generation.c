@@ -18,7 +18,11 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
         !(source == ADOPTION_FROM_CUSTODIANS && may_leave)) {
         return ADOPTION_REFUSE;
     }
-    if (offer->place == ADOPTION_PLACE_OLDER && offer->requires_approval && !offer->is_vouched) {
+    /* On a node that was deceived, the older generation is the cluster's newest, and the attacker could fetch it. */
+    const bool may_detach = !offer->requires_approval || offer->is_vouched ||
+                            (source == ADOPTION_FROM_CUSTODIANS &&
+                             (offer->is_newest_recovered || offer->is_newest_confirmed));
+    if (offer->place == ADOPTION_PLACE_OLDER && !may_detach) {
         return ADOPTION_REFUSE;
     }
     if (offer->lacks_pin && offer->place != ADOPTION_PLACE_OLDER) {

@@ -28,8 +28,9 @@ struct adoption_generation {
     bool lacks_pin;    /* The build pins a generation that is not in the offered lineage. */
     bool is_from_other_branch; /* The member that offers it uses another branch. */
     bool requires_approval;    /* The build does. */
-    bool is_vouched;           /* Custodians have supplied it, or an admitted member uses it. */
+    bool is_vouched;           /* An admitted member uses it. */
     bool is_newest_recovered;  /* Custodians have supplied this node's newest generation. */
+    bool is_newest_confirmed;  /* Custodians have declared that generation genuine. */
 };
 
 enum adoption_verdict {

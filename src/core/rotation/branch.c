@@ -22,15 +22,6 @@ const uint8_t *rotation_report_newest(const struct rotation_report *report) {
     return report->root;
 }
 
-bool rotation_is_on_branch(const struct rotation *r,
-                           const uint8_t hash[static GENERATION_HASH_BYTES]) {
-    const uint8_t *newest = rotation_report_newest(&r->own);
-    /* A node that has missed a rotation can hold both the cluster's next generation and an attacker's. It would
-     * carry records from one branch to the other, and hand the cluster's generation to a deceived node. */
-    return descends(&r->own, newest, hash) ||
-           (!r->requires_approval && descends(&r->own, hash, newest));
-}
-
 bool rotation_shares_branch(const struct rotation *r, const struct rotation_report *member) {
     const uint8_t *ours = rotation_report_newest(&r->own);
     const uint8_t *theirs = rotation_report_newest(member);
@@ -60,14 +51,28 @@ static const uint8_t *last_descendant(const struct rotation *r, const uint8_t *h
     return descendants[count - 1];
 }
 
+/* Returns true if a recent read of the chain shows no child of the newest generation in use. */
+static bool is_last_on_chain(const struct rotation *r, uint64_t now_ms) {
+    const uint8_t *newest = rotation_report_newest(&r->own);
+    return now_ms < r->fresh_until_ms && generation_hash_equal(newest, last_descendant(r, newest));
+}
+
+bool rotation_is_on_branch(const struct rotation *r, uint64_t now_ms,
+                           const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    const uint8_t *newest = rotation_report_newest(&r->own);
+    /* A node that has missed a rotation can hold both the cluster's next generation and an attacker's. It would
+     * carry records from one branch to the other, and hand the cluster's generation to a deceived node. */
+    const bool may_be_retired = r->requires_approval && !is_last_on_chain(r, now_ms);
+    return descends(&r->own, newest, hash) || (!may_be_retired && descends(&r->own, hash, newest));
+}
+
 void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out) {
     *out = (struct adoption_standing){ .generation = rotation_newest(r) };
     memcpy(out->root, r->own.root, sizeof(out->root));
     memcpy(out->newest, rotation_report_newest(&r->own), sizeof(out->newest));
     /* The owner can append any hash, so only a secret that this node uses counts. */
-    out->is_current = now_ms < r->fresh_until_ms && r->heard_newest <= out->generation &&
-                      rotation_has_pin(r) &&
-                      generation_hash_equal(out->newest, last_descendant(r, out->newest));
+    out->is_current =
+        is_last_on_chain(r, now_ms) && r->heard_newest <= out->generation && rotation_has_pin(r);
     out->has_authority =
         out->is_current && generation_hash_equal(out->newest, last_descendant(r, r->pin));
 }
@@ -87,7 +92,7 @@ void rotation_history(const struct rotation *r, uint64_t now_ms, bool has_loss,
     }
     /* The lost voters may have used an entry whose secret never reached this node. Once the last read of the chain
      * is old, any entry may exist. */
-    const bool is_stale = r->fresh_until_ms != 0 && now_ms >= r->fresh_until_ms;
+    const bool is_stale = now_ms >= r->fresh_until_ms;
     for (uint32_t number = out->highest_generation + 1; number <= GENERATION_MAX; number++) {
         const bool exists = is_stale || r->own.is_skipped[number] || number <= r->chain.count;
         out->highest_generation = exists ? number : out->highest_generation;
@@ -118,6 +123,7 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
         .requires_approval = r->requires_approval,
         .is_vouched = member != NULL ? rotation_report_vouches(member, hash) : held->is_vouched,
         .is_newest_recovered = newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS,
+        .is_newest_confirmed = r->confirmed_generation == rotation_newest(r),
     };
     if (descends(table, hash, rotation_report_newest(&r->own))) {
         offer.place = ADOPTION_PLACE_DESCENDANT;

@@ -113,6 +113,13 @@ bool rotation_is_missing(const struct rotation *r, uint32_t number) {
            descends_from_root(r, number);
 }
 
+bool rotation_is_skipped(const struct rotation *r, uint32_t number) {
+    /* A recovery from the newest shares does not bring back the owner's skips. */
+    return rotation_hash(r, number) == NULL &&
+           (r->own.is_skipped[number] || (number < rotation_newest(r) && number <= r->chain.count &&
+                                          descends_from_root(r, number)));
+}
+
 uint32_t rotation_first_missing(const struct rotation *r) {
     for (uint32_t number = rotation_newest(r) + 1; number <= r->chain.count; number++) {
         if (rotation_is_missing(r, number)) {

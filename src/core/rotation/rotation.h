@@ -78,6 +78,8 @@ struct rotation {
     bool requires_approval;  /* The build does. Set it before any event. */
     size_t served_count;     /* chain.count when the node was last able to serve. */
     uint64_t fresh_until_ms; /* Monotonic: `chain` counts as a recent read until then. */
+    /* A generation in use that a threshold of custodians has declared genuine, or 0. */
+    uint32_t confirmed_generation;
 };
 
 /* Starts with the root alone, and not complete. Copies both arguments. */
@@ -157,6 +159,9 @@ const struct rotation_held *rotation_pending(const struct rotation *r);
 bool rotation_is_on_chain(const struct rotation *r, const struct generation_entry *entry);
 /* Returns true if the entry with that number is missing and not skipped. */
 bool rotation_is_missing(const struct rotation *r, uint32_t number);
+/* Returns true if the node serves without that entry: the owner has skipped it, or it is on another branch
+ * with a lower number than the newest. The node still accepts its shares. */
+bool rotation_is_skipped(const struct rotation *r, uint32_t number);
 /* Returns the lowest number for which rotation_is_missing holds, or 0. */
 uint32_t rotation_first_missing(const struct rotation *r);
 /* Returns a generation in use that the newest secret and the chain would not bring back, or 0. That happens
@@ -166,9 +171,9 @@ uint32_t rotation_first_detached(const struct rotation *r);
  * Returns false if the node does not hold it. */
 bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                       struct generation_list *out);
-/* Returns true if the hash is that of the newest generation in use, or of an ancestor. Without approval, a
- * held descendant counts too. */
-bool rotation_is_on_branch(const struct rotation *r,
+/* Returns true if the hash is that of the newest generation in use, or of an ancestor. A held descendant
+ * counts too; with approval, only while a read that is recent at that monotonic time shows no child on chain. */
+bool rotation_is_on_branch(const struct rotation *r, uint64_t now_ms,
                            const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the newest generation in use is the pinned one, or descends from it. */
 bool rotation_has_pin(const struct rotation *r);

@@ -90,9 +90,8 @@ static RC add(struct rotation *r, const struct source *source, const uint8_t *se
             ENSURE(r->own.held_count < ROTATION_HELD_COUNT_MAX, QUOTA);
             ENSURE(r->vault.add(r->vault.ctx, child.secret), QUOTA);
             held.source = source->who;
-            held.is_vouched = source->member != NULL
-                                  ? rotation_report_vouches(source->member, child.hash)
-                                  : source->who == ADOPTION_FROM_CUSTODIANS;
+            held.is_vouched =
+                source->member != NULL && rotation_report_vouches(source->member, child.hash);
             rotation_insert(r, &held);
             memcpy(added[(*added_count)++], child.hash, GENERATION_HASH_BYTES);
         } else if (source->recovered != NULL && rotation_is_on_chain(r, &ours->entry)) {

@@ -59,6 +59,7 @@ static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
         const struct rotation_vault vault = { add_cb, drop_cb, copy_cb, ring };
         rotation_init(rotation, &vault, root);
         rotation->requires_approval = ring->policy.requires_approval;
+        rotation->fresh_until_ms = ring->policy.has_contract ? 0 : UINT64_MAX;
         if (!span_is_zero((struct span){ ring->policy.pin, KEYS_HASH_BYTES })) {
             rotation_pin(rotation, ring->policy.pin);
         }
@@ -127,14 +128,14 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
 }
 
 bool keys_generation_is_on_branch(struct keys_ring *ring,
-                                  const uint8_t root[static KEYS_HASH_BYTES],
+                                  const uint8_t root[static KEYS_HASH_BYTES], uint64_t now_ms,
                                   const uint8_t hash[static KEYS_HASH_BYTES]) {
     const size_t idx = find_root(ring, root);
     if (idx == KEYS_RING_COUNT_MAX || generation_hash_equal(hash, root)) {
         return true;
     }
     (void)pthread_mutex_lock(&ring->rotation_mutex);
-    const bool is_on_branch = rotation_is_on_branch(ring->roots[idx].rotation, hash);
+    const bool is_on_branch = rotation_is_on_branch(ring->roots[idx].rotation, now_ms, hash);
     (void)pthread_mutex_unlock(&ring->rotation_mutex);
     return is_on_branch;
 }

@@ -29,7 +29,7 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
                           const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number);
 /* rotation_is_on_branch for that root. True for an unknown root, of which the node has no generations. */
 bool keys_generation_is_on_branch(struct keys_ring *ring,
-                                  const uint8_t root[static KEYS_HASH_BYTES],
+                                  const uint8_t root[static KEYS_HASH_BYTES], uint64_t now_ms,
                                   const uint8_t hash[static KEYS_HASH_BYTES]);
 /* rotation_standing for that root, which may be zero or unknown. now_ms is monotonic. */
 void keys_generation_standing(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],

@@ -141,6 +141,7 @@ static RC keep(struct recovery *r, const struct recovery_submission *submission,
     share_sets_add(&r->sets, joining.share_number, submission->share.ptr);
     if (submission->number != SHARE_SETS_UNLISTED) {
         keep_by_custodian(r, submission, text);
+        r->confirmed_generations[submission->number - 1] = submission->confirmed_generation;
     }
     struct rc rc = recovery_join(r, &joining);
     if (rc.err == E_OK) {
@@ -182,7 +183,8 @@ static bool explain_join(struct rc rc, bool requires_approval, struct status *wh
                    "the shares' generation does not descend from this node's newest or pinned "
                    "generation; submit newer shares. Another branch needs a threshold of this "
                    "build's custodians%s",
-                   requires_approval ? "; with approval on, start a new node for it"
+                   requires_approval ? ": for a higher generation start a new node, and for a "
+                                       "lower one use --switch-branch"
                                      : ", and a build whose pin allows it");
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,

@@ -13,10 +13,6 @@ static struct rotation *lock(const struct recovery *r, const uint8_t *root) {
     return is_set(root, KEYS_HASH_BYTES) ? keys_rotation_lock(r->cfg.shared->keys, root) : NULL;
 }
 
-static bool is_skipped(const struct rotation *rotation, uint32_t number) {
-    return rotation->own.is_skipped[number] && rotation_hash(rotation, number) == NULL;
-}
-
 void recovery_read_generations(const struct recovery *r, const uint8_t root[static KEYS_HASH_BYTES],
                                struct recovery_generations *out) {
     *out = (struct recovery_generations){ 0 };
@@ -36,7 +32,7 @@ void recovery_read_generations(const struct recovery *r, const uint8_t root[stat
     }
     for (uint32_t number = 1; number <= rotation->chain.count; number++) {
         out->missing = rotation_is_missing(rotation, number) ? number : out->missing;
-        out->is_skipped[number] = is_skipped(rotation, number);
+        out->is_skipped[number] = rotation_is_skipped(rotation, number);
         out->lacks_any = out->lacks_any || out->missing != 0 || out->is_skipped[number];
     }
     keys_rotation_unlock(r->cfg.shared->keys, rotation);
@@ -68,7 +64,7 @@ RC recovery_lacking_hashes(const struct recovery *r, struct writer *out) {
     }
     struct rc rc = OK;
     for (uint32_t number = 1; number <= rotation->chain.count && rc.err == E_OK; number++) {
-        if (rotation_is_missing(rotation, number) || is_skipped(rotation, number)) {
+        if (rotation_is_missing(rotation, number) || rotation_is_skipped(rotation, number)) {
             rc = write_span(out,
                             (struct span){ rotation->chain.at[number - 1].hash, KEYS_HASH_BYTES });
         }
@@ -91,6 +87,14 @@ static RC recover(struct rotation *rotation, enum adoption_source source,
     return rc;
 }
 
+static bool is_confirmed(const struct recovery *r, uint32_t generation) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->cfg.custodians.count; i++) {
+        count += r->confirmed_generations[i] == generation ? 1 : 0;
+    }
+    return count >= r->cfg.custodians.needed;
+}
+
 /* Replaces a held secret with generation 0. */
 static RC descend(const struct rotation *rotation, struct generation_list *scratch,
                   uint8_t *secret) {
@@ -107,6 +111,9 @@ RC recovery_unwrap(struct recovery *r, enum adoption_source source,
                    const struct generation_list *lineage, uint8_t secret[static KDF_MASTER_BYTES]) {
     struct rotation *rotation = lock(r, r->wanted);
     ENSURE(rotation != NULL, NOMEM);
+    if (is_confirmed(r, rotation_newest(rotation))) {
+        rotation->confirmed_generation = rotation_newest(rotation);
+    }
     struct rc rc = recover(rotation, source, lineage, secret);
     if (rc.err == E_OK && rotation->has_chain) {
         /* Use the generations at once. A later read that misses an entry could otherwise drop them. */

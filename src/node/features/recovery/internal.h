@@ -42,10 +42,12 @@ struct recovery {
     uint32_t collected;
     bool is_collector; /* This node is the collector. */
     struct submission_digests submissions[CUSTODIAN_COUNT_MAX];
-    uint32_t wrong;         /* A bit for each custodian whose share does not fit the others. */
-    uint32_t refused;       /* A bit for each custodian whose submissions were all refused. */
-    uint32_t submitted;     /* A bit for each custodian whose share was accepted, of any list. */
-    struct share_sets sets; /* Closed if the build has no custodians. */
+    uint32_t wrong;     /* A bit for each custodian whose share does not fit the others. */
+    uint32_t refused;   /* A bit for each custodian whose submissions were all refused. */
+    uint32_t submitted; /* A bit for each custodian whose share was accepted, of any list. */
+    /* The confirmed_generation of each custodian's last submission. */
+    uint32_t confirmed_generations[CUSTODIAN_COUNT_MAX];
+    struct share_sets sets;                /* Closed if the build has no custodians. */
     struct recovery_given joined_progress; /* Of the shares that last yielded a secret. */
     uint32_t collected_from; /* As the collector reports it, if that is another node. */
     struct recovery_peers peers;

@@ -98,6 +98,7 @@ static void release_joined(struct recovery *r) {
 void recovery_forget(struct recovery *r) {
     secret_wipe(&r->vault->given, sizeof(r->vault->given));
     memset(r->submissions, 0, sizeof(r->submissions));
+    memset(r->confirmed_generations, 0, sizeof(r->confirmed_generations));
     r->wrong = 0;
     r->refused = 0;
     r->submitted = 0;

@@ -182,6 +182,8 @@ struct recovery_submission {
     struct span share;
     struct span text;      /* Empty if it is lost. The share must then be of this build's list. */
     uint32_t share_number; /* Its number in its own list; 0: the same as number. */
+    /* The custodian declares the node's generation with that number genuine; 0: none. */
+    uint32_t confirmed_generation;
 };
 /* The progress of one list. */
 struct recovery_given {

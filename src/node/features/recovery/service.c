@@ -202,7 +202,8 @@ void recovery_serve_give(const struct method_call *m, const Novakms__V1__GiveSha
     struct rpc_call *call = m->rpc;
     struct status why;
     const struct recovery_submission submission = { in->number, span_of(in->share),
-                                                    span_str(in->text), in->share_number };
+                                                    span_str(in->text), in->share_number,
+                                                    in->confirmed_generation };
     struct recovery_given given;
     if (!recovery_give(recovery, &submission, &given, &why)) {
         rpc_call_fail(call, &why, NULL);

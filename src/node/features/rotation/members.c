@@ -103,7 +103,7 @@ bool rotator_shares_branch(struct rotator *self, const struct wallet *member,
                            const uint8_t newest[static KEYS_HASH_BYTES]) {
     struct keys_ring *keys = self->cfg.shared->keys;
     if (!span_is_zero((struct span){ newest, KEYS_HASH_BYTES })) {
-        return keys_generation_is_on_branch(keys, root, newest);
+        return keys_generation_is_on_branch(keys, root, clock_mono_ms(), newest);
     }
     if (!atomic_load(self->cfg.shared->requires_generations)) {
         return true; /* The chain has never shown an entry. */
@@ -111,7 +111,7 @@ bool rotator_shares_branch(struct rotator *self, const struct wallet *member,
     (void)pthread_mutex_lock(&self->mutex);
     const struct rotator_member *m = find(self, member);
     const bool is_shared = keys_generation_is_on_branch(
-        keys, root, m == NULL ? newest : rotation_report_newest(&m->report));
+        keys, root, clock_mono_ms(), m == NULL ? newest : rotation_report_newest(&m->report));
     (void)pthread_mutex_unlock(&self->mutex);
     return is_shared;
 }

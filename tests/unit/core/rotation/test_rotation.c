@@ -303,8 +303,8 @@ static void test_skipped_generation_returns(void **state) {
     assert_err(rotation_take(&a.r, &report, secrets[2]), DENIED);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
     assert_false(a.has[2]);
-    assert_false(rotation_is_on_branch(&a.r, hashes[2]));
-    assert_true(rotation_is_on_branch(&a.r, hashes[0]));
+    assert_false(rotation_is_on_branch(&a.r, 0, hashes[2]));
+    assert_true(rotation_is_on_branch(&a.r, 0, hashes[0]));
     rotation_report(&a.r, &report);
     assert_err(rotation_take(&b.r, &report, secrets[1]), DENIED);
 
@@ -312,7 +312,7 @@ static void test_skipped_generation_returns(void **state) {
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_newest(&a.r), 2);
-    assert_false(rotation_is_on_branch(&a.r, hashes[1]));
+    assert_false(rotation_is_on_branch(&a.r, 0, hashes[1]));
     ask(&b, &a);
     assert_non_null(rotation_hash(&b.r, 1));
     assert_int_equal(rotation_newest(&b.r), 2);
@@ -360,10 +360,15 @@ static void test_held_descendant_is_another_branch_with_approval(void **state) {
     (void)state;
     rotation_note_chain(&a.r, &chain);
     assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
-    assert_true(rotation_is_on_branch(&a.r, hashes[1]));
+    assert_true(rotation_is_on_branch(&a.r, 0, hashes[1]));
     a.r.requires_approval = true;
-    assert_false(rotation_is_on_branch(&a.r, hashes[1]));
-    assert_true(rotation_is_on_branch(&a.r, hashes[0]));
+    a.r.fresh_until_ms = 100;
+    assert_true(rotation_is_on_branch(&a.r, 99, hashes[1]));
+    assert_false(rotation_is_on_branch(&a.r, 100, hashes[1]));
+    append_child(2, 0);
+    rotation_note_chain(&a.r, &chain);
+    assert_false(rotation_is_on_branch(&a.r, 99, hashes[1]));
+    assert_true(rotation_is_on_branch(&a.r, 99, hashes[0]));
 }
 
 static void test_a_lost_version_may_have_a_missing_generation(void **state) {
@@ -379,6 +384,23 @@ static void test_a_lost_version_may_have_a_missing_generation(void **state) {
     rotation_note_chain(&a.r, &chain);
     rotation_history(&a.r, 0, true, &history);
     assert_true(adoption_may_reuse_version(&history, 0));
+}
+
+static void test_recovery_accepts_the_lower_branch_last(void **state) {
+    (void)state;
+    a.r.requires_approval = true;
+    append_child(1, 0);
+    append_child(3, 9); /* Of another cluster. */
+    append_child(2, 0);
+    rotation_note_chain(&a.r, &chain);
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
+    rotation_note_chain(&a.r, &chain);
+    assert_true(rotation_is_skipped(&a.r, 1));
+    assert_false(rotation_is_skipped(&a.r, 2));
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_first_detached(&a.r), 1);
+    assert_false(rotation_is_skipped(&a.r, 1));
 }
 
 static void test_branches_with_approval(void **state) {
@@ -402,6 +424,10 @@ static void test_branches_with_approval(void **state) {
     report.held[1].is_used = false;
     assert_null(rotation_wanted(&a.r, &report));
     assert_err(rotation_take(&a.r, &report, secrets[2]), DENIED);
+    a.r.confirmed_generation = 1;
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
+    a.r.confirmed_generation = 3;
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_first_detached(&a.r), 2);
@@ -488,6 +514,7 @@ int main(void) {
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
         cmocka_unit_test_setup(test_held_descendant_is_another_branch_with_approval, setup),
         cmocka_unit_test_setup(test_a_lost_version_may_have_a_missing_generation, setup),
+        cmocka_unit_test_setup(test_recovery_accepts_the_lower_branch_last, setup),
         cmocka_unit_test_setup(test_branches_with_approval, setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),

@@ -17,7 +17,7 @@ static const struct cli_option options[] = {
     { "without-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.without_text), "",
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "switch-branch", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.switches_branch), "",
-      "Move a node to the share's generation, although that does not descend from the node's." },
+      "Give the share to a node on another branch, and declare that node's generation genuine." },
 };
 
 static const struct ctl_option_use recovery_fetch_options[] = {

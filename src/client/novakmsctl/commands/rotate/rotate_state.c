@@ -107,27 +107,34 @@ static struct generation_entry placeholder(uint32_t number) {
     return entry;
 }
 
+/* Returns the lowest generation in use whose entry the chain lacks, or NULL. One that is detached only because it is
+ * on another branch stays so for good, and must not prevent a rotation. */
+static const held_generation *find_off_chain(const rotation_view *view) {
+    for (size_t i = 0; view != NULL && view->detached_generation != 0 && i < view->n_held; i++) {
+        if (view->held[i]->is_used && !view->held[i]->is_on_chain) {
+            return view->held[i];
+        }
+    }
+    return NULL;
+}
+
 static bool judge_detached(const struct ctl_nodes *nodes, struct ctl_rotation *out) {
-    const rotation_view *view = NULL;
-    for (size_t i = 0; i < nodes->count && view == NULL; i++) {
-        view = complete_view(&nodes->at[i]);
-        view = view != NULL && view->detached_generation != 0 ? view : NULL;
-    }
-    if (view == NULL) {
-        return false;
-    }
-    out->generation = view->detached_generation;
-    out->step = CTL_STEP_DETACHED;
-    for (size_t i = 0; i < view->n_held && out->generation > view->entry_count; i++) {
-        const held_generation *held = view->held[i];
-        if (held->is_used && held->entry->generation == out->generation) {
-            out->step = CTL_STEP_REAPPEND;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const rotation_view *view = complete_view(&nodes->at[i]);
+        const held_generation *held = find_off_chain(view);
+        if (held == NULL) {
+            continue;
+        }
+        out->generation = held->entry->generation;
+        out->step = out->generation > view->entry_count ? CTL_STEP_REAPPEND : CTL_STEP_DETACHED;
+        if (out->step == CTL_STEP_REAPPEND) {
             out->entry = out->generation == view->entry_count + 1
                              ? ctl_entry_of(held->entry)
                              : placeholder(view->entry_count + 1);
         }
+        return true;
     }
-    return true;
+    return false;
 }
 
 static bool judge_switching(const struct ctl_nodes *nodes, struct ctl_rotation *out) {
