@@ -422,8 +422,8 @@ static void check_origin(const struct ctl_survey *s, struct ctl_report *r) {
         "No node of your code reports that it generated the master secret on chain.";
     const char *action =
         "If the first node still runs, make it reachable and repeat this check. "
-        "Otherwise fetch no shares and deploy a new cluster, or read \"If the first "
-        "node is gone, or older\" in docs/operators/deployment.md.";
+        "Otherwise do not use this cluster, and fetch no shares: deploy a new one. "
+        "For a cluster that is in use already, see docs/operators/deployment.md, step 5.";
     if (!s->is_code_pinned) {
         detail = "You expect no measurement, and the registry's is no evidence.";
         action = "Add --measurement with the value of your own build, or set your anchor.";
