@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import struct
+import subprocess
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -21,6 +22,7 @@ from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, CallError, eventually, fails
 from test_approval import World, await_refusal, rotate, set_hash
 from test_kdf import hkdf
+from users import User
 from wallets import keccak256
 
 WITHDRAWN = 2  # An enrolled version.
@@ -140,26 +142,36 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     net.append_generation(3, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
     eventually("the node switches", lambda: world.state().newest_generation == 3, every_s=0.2)
 
-    def give(number: int, custodian: int = 0, confirmed: int = 3) -> None:
-        digest, nonce = hashlib.sha256(secret).hexdigest(), b""
-        text = (f"chain: 84532\nKMSRegistry: {net.state['kms_registry']}\n"
+    def text_of(number: int) -> str:
+        digest = hashlib.sha256(secret).hexdigest()
+        return (f"chain: 84532\nKMSRegistry: {net.state['kms_registry']}\n"
                 f"secret-keccak256: {world.hash.hex()}\nKMSGenerations: {net.state['kms_generations']}\n"
                 f"generation: 2\ngeneration-keccak256: {keccak256(secret).hex()}\n"
                 f"number: {number}\nneeded: 2\ncount: 2\n"
                 f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
+
+    def give(number: int, custodian: int = 0) -> None:
+        text, nonce = text_of(number), b""
         if custodian:
             nonce = world.custodians.decrypt(custodian, call(
                 cluster, 1, "RecoveryService/GetChallenge",
                 recipient=world.custodians.recipients[custodian]).challenge)
         call(cluster, 1, "RecoveryService/GiveShare", share=secret, text=text, share_number=number,
-             number=custodian, nonce=nonce, confirmed_generation=confirmed)
+             number=custodian, nonce=nonce, confirmed_generation=3)
 
     give(1)
-    for submission in (2, 0), (1, 1), (2, 2, 0), (2, 2, 1):  # Both must declare generation 3 genuine.
+    for number, custodian in (2, 0), (1, 1):
         with fails(FAILED_PRECONDITION, "threshold of this build's custodians"):
-            give(*submission)
+            give(number, custodian)
+    user, pinned = User(world, tmp_path / "user", 2), ("--measurement", world.measurement(1))
+    user.shares.mkdir()
+    subprocess.run(["age", "-r", world.custodians.recipients[2], "-o", user.shares / "share-2.age"],
+                   input=secret, check=True)
+    (user.shares / "share-2.txt").write_text(text_of(2))
+    for words in (), ("--switch-branch",), ("--confirm-generation", 1):
+        assert "This node may be deceived" in user.give(*pinned, *words, code=None).stderr
     assert world.state().detached_generation == 0
-    give(2, custodian=2)
+    user.give(*pinned, "--confirm-generation", 3)
     assert world.state().detached_generation == 2
     assert command()["pending"], "a detached generation must not prevent a rotation"
 

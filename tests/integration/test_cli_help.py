@@ -64,8 +64,8 @@ OPTIONS = {
     "recovery status": f"{NODES}",
     "recovery fetch": f"{CALLER} out recipient",
     "recovery check": f"{CALLER} recipient",
-    "recovery give": f"{CLUSTER} attestation-root chain-rpc identity measurement recipient "
-                     "skip-attestation switch-branch text without-text yes",
+    "recovery give": f"{CLUSTER} attestation-root chain-rpc confirm-generation identity measurement "
+                     "recipient skip-attestation switch-branch text without-text yes",
     "recovery resume": f"{CALLER} {SIGNING} yes",
 }
 

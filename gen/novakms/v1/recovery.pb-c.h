@@ -316,9 +316,9 @@ struct  Novakms__V1__GiveShareRequest
    */
   uint32_t share_number;
   /*
-   * The number of the node's newest generation, which the custodian declares genuine; or 0. With approval on, a
-   * share of a lower generation on another branch needs that from a threshold of custodians, unless they have
-   * recovered the newest on this node.
+   * The number of a generation that the custodian declares genuine, from their own records; or 0. With approval on,
+   * a share of a lower generation on another branch needs a threshold of custodians who name the node's newest,
+   * unless they have recovered the newest on this node.
    */
   uint32_t confirmed_generation;
 };

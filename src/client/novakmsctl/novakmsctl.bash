@@ -41,6 +41,7 @@ _novakmsctl_values() {
     *' --chain-id') echo '' ;;
     *' --chain-rpc') echo '' ;;
     *' --cluster') echo 'FILE' ;;
+    *' --confirm-generation') echo '' ;;
     *' --context') echo '' ;;
     *' --dev-dir') echo 'DIR' ;;
     *' --document') echo 'FILE' ;;

@@ -100,13 +100,13 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
         seen->confirmed_count++;
     }
     uint64_t count = 0;
-    if (seen->confirmed_count == seen->latest.count) {
-        seen->has_confirmed = true;
-    } else if (read_confirmed_count(chain, &reads, &count, why).err == E_OK &&
-               count <= seen->latest.count) {
+    seen->is_exact = seen->confirmed_count == seen->latest.count;
+    if (!seen->is_exact && read_confirmed_count(chain, &reads, &count, why).err == E_OK &&
+        count <= seen->latest.count) {
         seen->confirmed_count = (size_t)count;
-        seen->has_confirmed = true;
+        seen->is_exact = true;
     }
+    seen->has_confirmed = seen->has_confirmed || seen->is_exact;
     if (!seen->has_confirmed) {
         return FAIL(
             why, UNAVAILABLE,

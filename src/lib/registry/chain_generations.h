@@ -13,6 +13,7 @@ struct chain_generations {
     struct head since[GENERATION_MAX]; /* Where each of them was first seen. */
     size_t confirmed_count;            /* This many of them are confirmed. */
     bool has_confirmed;
+    bool is_exact;         /* Otherwise further entries may have been confirmed, even long ago. */
     uint64_t head_unix_ms; /* The timestamp of the block that was read. */
 };
 /* Reads all entries at a new head, so that a reorganization shows. That is one eth_call, and a second one

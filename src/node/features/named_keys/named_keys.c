@@ -225,11 +225,13 @@ static enum service_outcome choose_generation(const struct key_use *use,
     }
     /* The key may have existed in an older generation, and the newest would give another wallet. */
     if (may_reuse_number(use->worker, call->now_unix_ms, 0)) {
-        status_set(&call->why, STATUS_FAILED_PRECONDITION,
-                   "generation: is required, because the cluster has rotated and has lost data. If "
-                   "the key existed, pass its first generation or expected_public_key. For a new "
-                   "key, pass the newest generation, %" PRIu32,
-                   creation->id.generation);
+        status_set(
+            &call->why, STATUS_FAILED_PRECONDITION,
+            "generation: is required, because the cluster has rotated and has lost data, or has "
+            "lost data and cannot rule out a rotation. If "
+            "the key existed, pass its first generation or expected_public_key. For a new "
+            "key, pass the newest generation, %" PRIu32,
+            creation->id.generation);
         return SERVICE_FAILED;
     }
     return SERVICE_ANSWERED;

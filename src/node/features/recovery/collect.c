@@ -179,13 +179,14 @@ static bool explain_join(struct rc rc, bool requires_approval, struct status *wh
             "the shares yield a secret that is not on chain, and no text leads from it to one "
             "that is; submit a share again with its complete text, or use other shares");
     } else if (rc.err == E_DENIED) {
-        status_set(why, STATUS_FAILED_PRECONDITION,
-                   "the shares' generation does not descend from this node's newest or pinned "
-                   "generation; submit newer shares. Another branch needs a threshold of this "
-                   "build's custodians%s",
-                   requires_approval ? ": for a higher generation start a new node, and for a "
-                                       "lower one use --switch-branch"
-                                     : ", and a build whose pin allows it");
+        status_set(
+            why, STATUS_FAILED_PRECONDITION,
+            "the shares' generation does not descend from this node's newest or pinned "
+            "generation; submit newer shares. Another branch needs a threshold of this "
+            "build's custodians%s",
+            requires_approval
+                ? ". This node may be deceived: start a new node, or see runbooks/generations.md"
+                : ", and a build whose pin allows it");
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,
                    "the node has kept the share but could not use it (%s); submit it again",

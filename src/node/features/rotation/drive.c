@@ -51,10 +51,14 @@ static bool apply(const struct rotator *self, const uint8_t *root,
 }
 
 /* The host sets the node's clock and chooses its blocks, so it can keep a node in a past in which a retired generation
- * is the newest. It cannot set the timestamp of an attestation document. */
-static RC check_block_age(struct rotator *self, struct status *why) {
+ * is the newest. It cannot set the timestamp of an attestation document. It can also fail the call that would show
+ * an entry to be confirmed. A read that fails this check still lets a node start, but gives no authority. */
+static RC check_recent(struct rotator *self, struct status *why) {
     struct writer bytes = { self->document, 0, sizeof(self->document) };
     struct attestation_document document;
+    if (!self->seen.is_exact) {
+        return FAIL(why, UNAVAILABLE, "it is not known whether the newest entry is confirmed");
+    }
     if (self->network.block_age_ms_max == 0) {
         return OK;
     }
@@ -79,7 +83,7 @@ static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t
     }
     TRY(chain_read_generations(self->chain, &self->seen, why));
     struct status doubt = { 0 };
-    const struct rc rc = check_block_age(self, &doubt);
+    const struct rc rc = check_recent(self, &doubt);
     if (rc.err != E_OK) {
         status_complete(&doubt, rc);
         LOG_LIMITED(WARN, "rotation.undated", "reason=\"%s\"", doubt.text);

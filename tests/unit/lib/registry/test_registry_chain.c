@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "base/auth_rules.h"
 #include "chain_fixture.h"
+#include "registry/chain_generations.h"
 
 static void lookup_ok(uint64_t number, struct auth_facts *facts) {
     const struct wallet wallet = fake_wallet(number);
@@ -484,8 +485,26 @@ static void test_cfg(void **state) {
     chain_close(&for_members);
 }
 
+static void test_generations_without_the_past(void **state) {
+    (void)state;
+    static struct chain_generations seen;
+    assert_ok(SYNC(chain_read_generations(chain, &seen, &why)));
+    assert_true(seen.is_exact);
+    fake->entry_since_block = 1001;
+    fake->head.number += 100;
+    fake->head.hash[0]++;
+    fake->head.timestamp_unix_s += 200;
+    fake->state_blocks = 1;
+    pass(200000);
+    assert_ok(SYNC(chain_read_generations(chain, &seen, &why)));
+    assert_true(seen.confirmed_count == 0 && !seen.is_exact);
+    fake->state_blocks = 0;
+    assert_ok(SYNC(chain_read_generations(chain, &seen, &why)));
+    assert_true(seen.confirmed_count == 1 && seen.is_exact);
+}
+
 int main(void) {
-    static struct CMUnitTest tests[78] = {
+    static struct CMUnitTest tests[80] = {
         CHAIN_TEST(test_lookup),
         CHAIN_TEST(test_statuses),
         CHAIN_TEST(test_lying_records),
@@ -503,9 +522,10 @@ int main(void) {
         CHAIN_TEST(test_measurement),
         CHAIN_TEST(test_read_instance),
         CHAIN_TEST(test_secret_hash_without_the_past),
+        CHAIN_TEST(test_generations_without_the_past),
         cmocka_unit_test(test_cfg),
     };
-    size_t count = 17;
+    size_t count = 19;
     TEST_ADD_ROWS(tests, count, test_lie, lie_rows);
     TEST_ADD_ROWS(tests, count, test_depth, depth_rows);
     ASSERT(count <= TEST_ROWS(tests));

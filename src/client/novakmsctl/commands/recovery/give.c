@@ -394,9 +394,7 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     ctl_share_file_abridge(gift->share->file);
     request.text = gift->share->file->text;
     request.share_number = gift->share->file->fields.number;
-    if (gift->options->recovery.switches_branch) {
-        request.confirmed_generation = ctl_recovery_generations(gift->node)->newest;
-    }
+    request.confirmed_generation = gift->options->recovery.confirmed_generation;
     ctl_node_call(nodes, gift->node, "GiveShare", &request.base, &answer);
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
@@ -468,14 +466,6 @@ static bool ignore_stranded(struct ctl_nodes *nodes) {
     return has_any;
 }
 
-/* Returns true if a node with approval would use the share's generation beside a higher one on another branch. */
-static bool would_detach(const struct gift *gift) {
-    const uint32_t generation = gift->share->file->fields.generation;
-    return ctl_node_recovery(gift->node)->requires_approval &&
-           generation < ctl_recovery_generations(gift->node)->newest &&
-           ctl_recovery_is_skipped(gift->node, generation);
-}
-
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
@@ -498,6 +488,14 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
         return ctl_custody_refuse("a node of this cluster requires approval of its code");
     }
     struct gift gift = { .options = o, .share = share, .node = other };
+    if (other != NULL && !o->recovery.switches_branch) {
+        ctl_complain(
+            "%s uses generation %" PRIu32 ", from which this share does not descend. An "
+            "attacker may have made one of the two. Read docs/operators/runbooks/"
+            "generations.md, and add --switch-branch only if both are real. Nothing was given.",
+            other->server, ctl_recovery_generations(other)->newest);
+        return CTL_PERMISSION;
+    }
     if (other == NULL) {
         gift.node = holder != NULL
                         ? find_completer(nodes)
@@ -507,14 +505,6 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
         (holder == NULL && !ctl_collector_check_silent(o->trust, nodes, gift.node,
                                                        share->file->fields.measurement))) {
         return CTL_UNAVAILABLE;
-    }
-    if (!o->recovery.switches_branch && (other != NULL || would_detach(&gift))) {
-        ctl_complain(
-            "%s uses generation %" PRIu32 ", from which this share does not descend. An "
-            "attacker may have made one of the two. Read docs/operators/runbooks/"
-            "generations.md, and add --switch-branch only if both are real. Nothing was given.",
-            gift.node->server, ctl_recovery_generations(gift.node)->newest);
-        return CTL_PERMISSION;
     }
     return verify_and_give(nodes, witnesses, key, &gift);
 }

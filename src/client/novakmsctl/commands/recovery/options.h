@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* The number of independent RPC servers that must agree before a share is submitted. */
 #define CTL_CHAIN_RPC_COUNT 2
@@ -11,4 +12,5 @@ struct ctl_recovery_options {
     const char *chain_rpc[CTL_CHAIN_RPC_COUNT];
     bool without_text;
     bool switches_branch;
+    uint32_t confirmed_generation; /* 0: none. */
 };

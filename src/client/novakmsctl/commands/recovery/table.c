@@ -10,6 +10,15 @@ static bool parse_chain_rpc(const char *text, void *field) {
     return ctl_append_text(text, field, CTL_CHAIN_RPC_COUNT);
 }
 
+static bool parse_confirmed(const char *text, void *field) {
+    uint64_t number = 0;
+    if (!cli_parse_u64(text, &number) || number == 0 || number > GENERATION_MAX) {
+        return false;
+    }
+    *(uint32_t *)field = (uint32_t)number;
+    return true;
+}
+
 static const struct cli_option options[] = {
     { "chain-rpc", "URL", NULL, 0, parse_chain_rpc, CTL_FIELD(recovery.chain_rpc),
       "a URL, and be given twice",
@@ -17,7 +26,11 @@ static const struct cli_option options[] = {
     { "without-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.without_text), "",
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "switch-branch", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.switches_branch), "",
-      "Give the share to a node on another branch, and declare that node's generation genuine." },
+      "Move a node to the share's generation, although that does not descend from the node's." },
+    { "confirm-generation", "N", NULL, 0, parse_confirmed, CTL_FIELD(recovery.confirmed_generation),
+      "a number from 1 to 128",
+      "Declare generation N genuine. With approval on, the share of a skipped generation below it "
+      "needs this." },
 };
 
 static const struct ctl_option_use recovery_fetch_options[] = {
@@ -49,6 +62,7 @@ static const struct ctl_option_use recovery_give_options[] = {
       .help = "The share's text, which names its cluster. Default: share-N.txt beside SHARE." },
     { .name = "without-text" },
     { .name = "switch-branch" },
+    { .name = "confirm-generation" },
     { .name = "skip-attestation",
       .help = "Accept a node whose attestation document is missing or fails. --yes does not imply "
               "this." },
