@@ -219,28 +219,6 @@ static struct authority_node *clean_up(struct authority_world *w) {
     return n;
 }
 
-/* If half of the voters exit right after a change of the set, one of the others may never catch up with the previous
- * set. Only a lost majority ends that wait. */
-static void stop_all_others(const struct authority_node *n) {
-    authority_note(n, TALLY_AUTHORITY_LIMIT_STUCK, 0);
-    for (uint32_t i = 0; i < n->world->node_count; i++) {
-        if (i != n->idx) {
-            authority_crash(&n->world->nodes[i]);
-            n->world->nodes[i].is_listed = false;
-        }
-    }
-}
-
-static bool has_half_of_voters(const struct authority_node *n) {
-    struct wallet voters[VOTER_COUNT_MAX];
-    const size_t count = replica_voter_wallets(n->replica, voters);
-    size_t up_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        up_count += n->world->nodes[voters[i].bytes[1] - 1].is_up ? 1 : 0;
-    }
-    return count > 0 && 2 * up_count == count;
-}
-
 void authority_heal(struct authority_world *w) {
     w->is_healing = true;
     w->loss_percent = 0;
@@ -251,10 +229,6 @@ void authority_heal(struct authority_world *w) {
         authority_round(w);
         n = has_stray(w) ? clean_up(w)
                          : n; /* The attacker's last moves may take effect only now. */
-        if (round == HEAL_ROUND_COUNT_MAX / 2 && has_half_of_voters(n)) {
-            stop_all_others(n);
-            pinned = NULL;
-        }
         if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
             continue;
         }

@@ -62,6 +62,8 @@ bool quorum_holds_with_successors(const struct voters *v, const struct voters_qu
 bool quorum_is_lost(const struct voters *v, const struct voter *toggled);
 /* Rule C2. Returns true if a majority of the set has the previous set's data. */
 bool quorum_is_settled(const struct voters *v);
+/* Returns false if no write quorum would have caught up even after pulling every voter that is not gone. */
+bool quorum_can_catch_up(const struct voters *v);
 /* Returns true if the voter with that index must hand its pending proposals over to this node. */
 bool quorum_owes_handover(const struct voters *v, uint32_t idx);
 /* Returns a bit for each voter whose last clean pass counts towards catching up. */

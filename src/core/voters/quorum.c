@@ -202,10 +202,10 @@ static bool is_caught_up(const struct voter_set *set, uint64_t pulled, uint32_t 
     return id_is_zero(set->changed.incarnation) || is_enough(count, true);
 }
 
-static bool is_voter_caught_up(const struct voters *v, uint32_t idx) {
+static uint64_t pulled_by(const struct voters *v, uint32_t idx) {
     const struct report *report = quorum_report(v, &v->set.voters[idx]);
     uint64_t pulled = report == NULL ? 0 : report->pulled;
-    return is_caught_up(&v->set, quorum_is_self(v, &v->set.voters[idx]) ? v->pulled : pulled, idx);
+    return quorum_is_self(v, &v->set.voters[idx]) ? v->pulled : pulled;
 }
 
 bool voters_is_caught_up(const struct voters *v) {
@@ -232,18 +232,42 @@ bool voters_has_newly_caught_up(const struct voters *v, const struct peer *p) {
            is_caught_up(set, p->report.pulled, voter_set_find(set, &voter));
 }
 
-bool quorum_is_settled(const struct voters *v) {
+/* Returns true if a write quorum has caught up, supposing that each voter has also pulled `assumed`. */
+static bool has_quorum_caught_up(const struct voters *v, uint64_t assumed) {
     const struct voter_set *set = &v->set;
-    if (id_is_zero(set->changed.incarnation) || v->settled == set->number) {
-        return true;
-    }
     struct count count = { .all = set->count };
     for (uint32_t i = 0; i < set->count; i++) {
         bool is_gone = quorum_is_gone(v, &set->voters[i]);
         count.gone += is_gone ? 1 : 0;
-        count.yes += !is_gone && is_voter_caught_up(v, i) ? 1 : 0;
+        count.yes += !is_gone && is_caught_up(set, pulled_by(v, i) | assumed, i) ? 1 : 0;
     }
     return is_enough(count, false);
+}
+
+bool quorum_can_catch_up(const struct voters *v) {
+    uint64_t remaining = 0;
+    for (uint32_t i = 0; i < v->set.count; i++) {
+        remaining |= quorum_is_gone(v, &v->set.voters[i]) ? 0 : UINT64_C(1) << i;
+    }
+    return has_quorum_caught_up(v, remaining);
+}
+
+static bool has_ballot(const struct voters *v) {
+    bool has = false;
+    for (uint32_t i = 0; i < v->set.count && !has; i++) {
+        const struct report *report = quorum_report(v, &v->set.voters[i]);
+        has = report != NULL && report->promised != 0;
+    }
+    return has;
+}
+
+bool quorum_is_settled(const struct voters *v) {
+    if (id_is_zero(v->set.changed.incarnation) || v->settled == v->set.number) {
+        return true;
+    }
+    /* Only voters that are gone now may have shown another node that the set had settled. A ballot proves
+     * it too, because the first ballot of a set waits for that (rule C2). */
+    return has_quorum_caught_up(v, 0) || (has_ballot(v) && !quorum_can_catch_up(v));
 }
 
 /* ---- Quorums across sets ---- */

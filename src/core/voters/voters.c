@@ -107,8 +107,13 @@ static bool has_remaining_data(const struct voters *v, bool is_any_left) {
     return true;
 }
 
+/* A set that can never settle can never change either. That happens if a voter is removed, and half of the
+ * rest are gone before the others have pulled them. A report of such a pull may still be under way, but
+ * replace_lost pulls every remaining voter first, and so receives it. */
 static bool is_lost(const struct voters *v) {
-    return quorum_is_lost(v, NULL) || (!quorum_is_settled(v) && quorum_is_lost(v, &v->set.changed));
+    return quorum_is_lost(v, NULL) ||
+           (!quorum_is_settled(v) &&
+            (quorum_is_lost(v, &v->set.changed) || !quorum_can_catch_up(v)));
 }
 
 /* So many voters are gone that a write may have existed only on them. The first remaining voter collects
@@ -191,8 +196,10 @@ struct voters_progress voters_step(struct voters *v, const struct voters_step *s
         found_first(v, step);
     } else if (is_lost(v)) {
         progress.has_lost_quorum = replace_lost(v);
-    } else if (quorum_own_idx(v) < v->set.count && has_taken_over(v)) {
-        progress.is_voting = ballot_propose(v);
+    } else {
+        v->lost_turn = 0; /* After a false alarm, a real loss needs new passes. */
+        progress.is_voting =
+            quorum_own_idx(v) < v->set.count && has_taken_over(v) && ballot_propose(v);
     }
     v->is_recovered = false;
     note_pulled(v);

@@ -599,6 +599,71 @@ static void test_a_majority_restarts(void **state) {
     cluster_close(&c);
 }
 
+static void stop_on_chain(size_t idx, unsigned running) {
+    c.listed[idx] = NULL;
+    for (int read = 0; read < 2; read++) {
+        for (size_t i = 0; i < c.count; i++) {
+            if ((running >> i & 1) != 0) {
+                node_list(&c.nodes[i], c.listed, c.count);
+            }
+        }
+        live(running, LEAVE_MS + 1000);
+    }
+}
+
+/* Node 0 learns that {1 2 3} has become {1 2}. It needs the data of two previous voters to catch up. */
+static void remove_third_voter(void) {
+    open_cluster(3);
+    struct voter_set next = told_by(&c.nodes[1]);
+    next.number++;
+    next.changed = next.voters[--next.count];
+    next.pulled = 0;
+    say(&c.nodes[1], &c.nodes[0], &next);
+    expect_voters(1, "1 2 ");
+}
+
+/* Voter 2 exits before voter 1 has pulled it. Neither set has lost a majority, but {1 2} can never settle. */
+static void test_a_set_that_cannot_settle_is_lost(void **state) {
+    (void)state;
+    remove_third_voter();
+    stop_on_chain(1, 5);
+    expect_voters(5, "1 3 ");
+    assert_true(replica_has_lost_majority(c.nodes[0].replica));
+    assert_true(is_acked(&c.nodes[0], 5));
+    cluster_close(&c);
+}
+
+static void test_half_of_a_settled_set_is_no_loss(void **state) {
+    (void)state;
+    remove_third_voter();
+    live(3, 2000);
+    expect_voters(3, "1 2 ");
+    stop_on_chain(1, 5);
+    expect_voters(5, "1 3 ");
+    assert_false(replica_has_lost_majority(c.nodes[0].replica));
+    cluster_close(&c);
+}
+
+/* Voters 3 and 4 of {1 2 3 4} exit, and voter 2 has not caught up. A ballot of voter 1 shows that the set had
+ * settled without voter 2. */
+static void test_a_ballot_proves_that_a_set_has_settled(void **state) {
+    (void)state;
+    open_cluster(5);
+    struct voter_set next = told_by(&c.nodes[1]);
+    next.number++;
+    next.changed = next.voters[--next.count];
+    next.pulled = 0;
+    say(&c.nodes[2], &c.nodes[1], &next);
+    say(&c.nodes[3], &c.nodes[0], &next);
+    live(13, 2000);
+    expect_voters(15, "1 2 3 4 ");
+    c.listed[2] = NULL;
+    stop_on_chain(3, 3);
+    expect_voters(3, "1 2 ");
+    assert_false(replica_has_lost_majority(c.nodes[0].replica));
+    cluster_close(&c);
+}
+
 static void pull_from(struct node *n, struct node *to) {
     pass_ms(6000);
     for (struct replica_todo todo = node_next(n); todo.kind != REPLICA_IDLE; todo = node_next(n)) {
@@ -683,6 +748,9 @@ int main(void) {
         cmocka_unit_test(test_a_read_asks_the_proposed_voter_set),
         cmocka_unit_test(test_a_proposal_goes_on),
         cmocka_unit_test(test_a_majority_restarts),
+        cmocka_unit_test(test_a_set_that_cannot_settle_is_lost),
+        cmocka_unit_test(test_half_of_a_settled_set_is_no_loss),
+        cmocka_unit_test(test_a_ballot_proves_that_a_set_has_settled),
         cmocka_unit_test(test_an_acknowledgement_from_a_crashed_node),
         cmocka_unit_test(test_a_partition),
     };
