@@ -219,6 +219,18 @@ static struct authority_node *clean_up(struct authority_world *w) {
     return n;
 }
 
+/* Nodes that keep different first secrets may wait for each other forever. None has served, so any one will do. */
+static void stop_rival_founders(struct authority_world *w) {
+    const struct authority_secret *kept = NULL;
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        struct authority_node *n = &w->nodes[i];
+        kept = kept != NULL ? kept : n->root;
+        if (n->root != NULL && n->root != kept) {
+            authority_crash(n);
+        }
+    }
+}
+
 void authority_heal(struct authority_world *w) {
     w->is_healing = true;
     w->loss_percent = 0;
@@ -229,6 +241,10 @@ void authority_heal(struct authority_world *w) {
         authority_round(w);
         n = has_stray(w) ? clean_up(w)
                          : n; /* The attacker's last moves may take effect only now. */
+        if (round == HEAL_ROUND_COUNT_MAX / 2 && w->cluster == NULL) {
+            stop_rival_founders(w);
+            n = clean_up(w);
+        }
         if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
             continue;
         }
