@@ -25,6 +25,8 @@
 #define AUTHORITY_TTL_MS 3000u /* Of a read of the registry or of the hash. */
 #define AUTHORITY_FRESH_MS \
     (AUTHORITY_ROUND_MS + AUTHORITY_TTL_MS) /* Of a read of KMSGenerations. */
+/* An unlisted voter counts as gone after this time. */
+#define AUTHORITY_LEAVE_MS (AUTHORITY_TTL_MS + AUTHORITY_ROUND_MS)
 
 /* What attestation proves. A pin is part of the build, so a genuine build's code is GENUINE plus its pin's id. */
 enum authority_code { AUTHORITY_CODE_NONE, AUTHORITY_CODE_OTHER, AUTHORITY_CODE_GENUINE };
@@ -43,9 +45,8 @@ struct authority_secret {
     /* The rest describes the cluster of a root. */
     bool was_confirmed;              /* A genuine node has held it while the chain named it. */
     struct authority_secret *latest; /* The last generation that the operators have appended. */
-    uint32_t
-        unlisted_half; /* The instances that were unlisted while they were half of the voters. */
-    bool is_split;     /* One of them still runs, and is listed again. */
+    uint32_t bypassed;               /* The unlisted voters without which a minority could write. */
+    bool is_split;                   /* One of them still runs, and is listed again. */
     struct authority_promise {
         const struct authority_secret *secret; /* NULL: nothing was acknowledged. */
         uint64_t lineage;
@@ -107,6 +108,7 @@ struct authority_node {
     const struct authority_secret *recovered;               /* From shares, and not yet in use. */
     uint32_t members;                                       /* At the last read. */
     uint64_t members_at_ms;
+    uint64_t listed_at_ms[AUTHORITY_INSTANCE_COUNT_MAX]; /* The last read that listed each. */
     uint64_t proof_moment;         /* Of the last review, which has chosen the candidate. */
     uint32_t proof_decision_count; /* In the world, at that moment. */
     const struct authority_node *candidate;

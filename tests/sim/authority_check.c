@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "authority.h"
+#include "voters/incarnations.h"
 
 /* Returns a bit for each instance in the node's voter set. */
 static uint32_t voter_mask(const struct authority_node *n) {
@@ -92,14 +93,48 @@ static void check_node(struct authority_node *n) {
     }
 }
 
-/* Half of the voters may go on without the other half once that is unlisted, and they record no loss. If the
- * registry then lists that other half again, it can do the same. */
-static void note_halves(const struct authority_node *n, uint32_t listed, uint32_t running) {
-    const uint32_t voters = voter_mask(n);
-    if (n->is_listed && 2 * __builtin_popcount(voters & ~listed) == __builtin_popcount(voters)) {
-        n->root->unlisted_half |= voters & ~listed;
+/* Returns the instances that the node's reads of the registry have lacked for long enough to count as gone. */
+static uint32_t long_unlisted(struct authority_node *n) {
+    uint32_t mask = 0;
+    for (uint32_t i = 0; i < n->world->node_count; i++) {
+        if (i == n->idx || (n->members >> i & 1U) != 0) {
+            n->listed_at_ms[i] = n->members_at_ms;
+        } else if (n->world->now_ms - n->listed_at_ms[i] >= AUTHORITY_LEAVE_MS) {
+            mask |= 1U << i;
+        }
     }
-    n->root->is_split = n->root->is_split || (n->root->unlisted_half & listed & running) != 0;
+    return mask;
+}
+
+/* Returns the unlisted voters if, only because of them, the node has a write quorum that is no majority of the
+ * whole set. That records no loss, and a read quorum can miss such a write once they are listed again. */
+static uint32_t bypassed_voters(struct authority_node *n) {
+    const uint32_t unlisted = voter_mask(n) & long_unlisted(n);
+    if (unlisted == 0) {
+        return 0;
+    }
+    struct voter_set set;
+    uint32_t gone_count = 0;
+    uint32_t reached_count = 0;
+    authority_voters(n, &set);
+    for (uint32_t i = 0; i < set.count; i++) {
+        const struct authority_node *voter = &n->world->nodes[set.voters[i].wallet.bytes[1] - 1];
+        const bool has_ended = voter->store != NULL &&
+                               !id_equal(store_writer(voter->store), set.voters[i].incarnation);
+        if (has_ended || (unlisted >> voter->idx & 1U) != 0) {
+            gone_count++;
+        } else if (voter == n || (authority_reaches(n, voter) && authority_reaches(voter, n))) {
+            reached_count++;
+        }
+    }
+    const bool is_quorum =
+        2 * gone_count <= set.count && 2 * reached_count > set.count - gone_count;
+    return is_quorum && 2 * reached_count <= set.count ? unlisted : 0;
+}
+
+static void note_relisted(struct authority_node *n, uint32_t listed, uint32_t running) {
+    n->root->bypassed |= bypassed_voters(n);
+    n->root->is_split = n->root->is_split || (n->root->bypassed & listed & running) != 0;
 }
 
 void authority_check(struct authority_world *w) {
@@ -111,7 +146,7 @@ void authority_check(struct authority_world *w) {
     }
     for (uint32_t i = 0; i < w->node_count; i++) {
         if (w->nodes[i].root != NULL) {
-            note_halves(&w->nodes[i], listed, running);
+            note_relisted(&w->nodes[i], listed, running);
         }
         if (w->nodes[i].root != NULL && w->requires_approval) {
             check_node(&w->nodes[i]);
@@ -181,7 +216,7 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
     } else if (is_threshold(forked)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_WITHDRAWAL, member->idx);
     } else if (is_threshold(forked | custodians[APPROVAL_SPLIT])) {
-        authority_note(n, TALLY_AUTHORITY_LIMIT_HALVES, member->idx);
+        authority_note(n, TALLY_AUTHORITY_LIMIT_RELISTED, member->idx);
     } else {
         authority_fail(n, s == NULL ? "has admitted code that is not approved"
                                     : "has given a secret to code that is not approved");
@@ -202,7 +237,7 @@ static void check_limit(const struct authority_node *n, const struct authority_p
     if (promise->lineage != authority_lineage(n) && (is_in_old_fork || is_overtaken)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_KEY, 0);
     } else if (n->root->is_split) {
-        authority_note(n, TALLY_AUTHORITY_LIMIT_HALVES, 0);
+        authority_note(n, TALLY_AUTHORITY_LIMIT_RELISTED, 0);
     } else {
         authority_fail(n, what);
     }

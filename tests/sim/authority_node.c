@@ -172,7 +172,7 @@ void authority_boot(struct authority_node *n) {
                                          .clock_skew_ms = 5000,
                                          .head_lag_ms_max = 10000,
                                          .voter_silence_ms = 5 * AUTHORITY_ROUND_MS,
-                                         .leave_ms = AUTHORITY_TTL_MS + AUTHORITY_ROUND_MS,
+                                         .leave_ms = AUTHORITY_LEAVE_MS,
                                          .members_age_max_ms = AUTHORITY_TTL_MS };
     ASSERT(bootstrap_init(&n->bootstrap, &bootstrap).err == E_OK);
     ASSERT(replica_init(&n->replica, &replica).err == E_OK);
