@@ -150,14 +150,14 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
                 f"number: {number}\nneeded: 2\ncount: 2\n"
                 f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
 
-    def give(number: int, custodian: int = 0) -> None:
+    def give(number: int, custodian: int = 0, confirmed: int = 3) -> None:
         text, nonce = text_of(number), b""
         if custodian:
             nonce = world.custodians.decrypt(custodian, call(
                 cluster, 1, "RecoveryService/GetChallenge",
                 recipient=world.custodians.recipients[custodian]).challenge)
         call(cluster, 1, "RecoveryService/GiveShare", share=secret, text=text, share_number=number,
-             number=custodian, nonce=nonce, confirmed_generation=3)
+             number=custodian, nonce=nonce, confirmed_generation=confirmed)
 
     give(1)
     for number, custodian in (2, 0), (1, 1):
@@ -168,10 +168,12 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     subprocess.run(["age", "-r", world.custodians.recipients[2], "-o", user.shares / "share-2.age"],
                    input=secret, check=True)
     (user.shares / "share-2.txt").write_text(text_of(2))
-    for words in (), ("--switch-branch",), ("--confirm-generation", 1):
-        assert "This node may be deceived" in user.give(*pinned, *words, code=None).stderr
+    for words in (), ("--switch-branch",), ("--confirm-generation", world.newest.hex()):
+        assert "add --confirm-generation" in user.give(*pinned, *words, code=4).stderr
+    with fails(FAILED_PRECONDITION, "This node may be deceived"):
+        give(2, custodian=2, confirmed=1)
     assert world.state().detached_generation == 0
-    user.give(*pinned, "--confirm-generation", 3)
+    user.give(*pinned, "--confirm-generation", entry["hash"])
     assert world.state().detached_generation == 2
     assert command()["pending"], "a detached generation must not prevent a rotation"
 

@@ -1029,7 +1029,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[7] =
+static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[8] =
 {
   {
     "contract",
@@ -1115,6 +1115,18 @@ static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "newest_hash",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, newest_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__recovery_generations__field_indices_by_name[] = {
   5,   /* field[5] = collecting */
@@ -1122,13 +1134,14 @@ static const unsigned novakms__v1__recovery_generations__field_indices_by_name[]
   6,   /* field[6] = lacks_pin */
   3,   /* field[3] = missing */
   1,   /* field[1] = newest */
+  7,   /* field[7] = newest_hash */
   2,   /* field[2] = pending */
   4,   /* field[4] = skipped */
 };
 static const ProtobufCIntRange novakms__v1__recovery_generations__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
 {
@@ -1138,7 +1151,7 @@ const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
   "Novakms__V1__RecoveryGenerations",
   "novakms.v1",
   sizeof(Novakms__V1__RecoveryGenerations),
-  7,
+  8,
   novakms__v1__recovery_generations__field_descriptors,
   novakms__v1__recovery_generations__field_indices_by_name,
   1,  novakms__v1__recovery_generations__number_ranges,

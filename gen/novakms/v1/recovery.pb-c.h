@@ -183,10 +183,14 @@ struct  Novakms__V1__RecoveryGenerations
    * The node lacks the generation that its build pins, which cannot be skipped.
    */
   protobuf_c_boolean lacks_pin;
+  /*
+   * The hash of generation `newest`, 32 bytes; empty for generation 0, and up to release 0.3.0.
+   */
+  ProtobufCBinaryData newest_hash;
 };
 #define NOVAKMS__V1__RECOVERY_GENERATIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__recovery_generations__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0 }
+    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0, {0,NULL} }
 
 
 struct  Novakms__V1__GetChallengeRequest
@@ -316,9 +320,10 @@ struct  Novakms__V1__GiveShareRequest
    */
   uint32_t share_number;
   /*
-   * The number of a generation that the custodian declares genuine, from their own records; or 0. With approval on,
-   * a share of a lower generation on another branch needs a threshold of custodians who name the node's newest,
-   * unless they have recovered the newest on this node.
+   * The number of a generation that the custodian declares genuine, or 0. Send it only if `newest_hash`
+   * matches the custodian's own records. With approval on, a share of a lower generation on another branch
+   * needs a threshold of custodians who name the node's newest, unless they have recovered the newest on
+   * this node.
    */
   uint32_t confirmed_generation;
 };

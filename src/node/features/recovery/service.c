@@ -63,6 +63,10 @@ static void list_generations(struct recovery_view *view, struct listing *out) {
         message->contract = (ProtobufCBinaryData){ WALLET_BYTES, view->kms_generations.bytes };
     }
     message->newest = view->generations.newest;
+    if (message->newest != 0) {
+        message->newest_hash =
+            (ProtobufCBinaryData){ KEYS_HASH_BYTES, view->generations.newest_hash };
+    }
     message->pending = view->generations.pending;
     message->missing = view->generations.missing;
     message->lacks_pin = view->generations.lacks_pin;

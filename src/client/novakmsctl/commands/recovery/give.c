@@ -223,6 +223,30 @@ struct gift {
     const char *attestation; /* How the node's enclave was verified. */
 };
 
+/* Returns true if --confirm-generation names the node's newest generation. */
+static bool is_confirmed(const struct gift *gift) {
+    return span_equal(
+        span_of(ctl_recovery_generations(gift->node)->newest_hash),
+        (struct span){ gift->options->recovery.confirmed_hash, GENERATION_HASH_BYTES });
+}
+
+/* If the node's newest generation is an attacker's, a skipped one below it is the cluster's real one. */
+static bool check_detached(const struct gift *gift) {
+    const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(gift->node);
+    const uint32_t generation = gift->share->file->fields.generation;
+    if (!ctl_node_recovery(gift->node)->requires_approval || own->newest_hash.len == 0 ||
+        generation >= own->newest || !ctl_recovery_is_skipped(gift->node, generation) ||
+        is_confirmed(gift)) {
+        return true;
+    }
+    ctl_complain(
+        "%s uses generation %" PRIu32 ", which does not descend from this share's. An attacker may "
+        "have made it. Read docs/operators/runbooks/generations.md, and add --confirm-generation "
+        "with the hash of the last real rotation, from your own records. Nothing was given.",
+        gift->node->server, own->newest);
+    return false;
+}
+
 /* The node must wait for the secret of this share. */
 static bool check_node(const struct gift *gift) {
     const struct share_text *text = &gift->share->file->fields;
@@ -394,7 +418,8 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     ctl_share_file_abridge(gift->share->file);
     request.text = gift->share->file->text;
     request.share_number = gift->share->file->fields.number;
-    request.confirmed_generation = gift->options->recovery.confirmed_generation;
+    request.confirmed_generation =
+        is_confirmed(gift) ? ctl_recovery_generations(gift->node)->newest : 0;
     ctl_node_call(nodes, gift->node, "GiveShare", &request.base, &answer);
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
@@ -412,7 +437,7 @@ static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_w
     if (gift->custodian == NULL && !has_text(share)) {
         return ctl_recovery_refuse_key(gift->node, key);
     }
-    if (!check_node(gift)) {
+    if (!check_node(gift) || !check_detached(gift)) {
         return CTL_PERMISSION;
     }
     enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift->node->wallet, &gift->testimony);

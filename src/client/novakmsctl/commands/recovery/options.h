@@ -3,7 +3,8 @@
 #pragma once
 
 #include <stdbool.h>
-#include <stdint.h>
+
+#include "crypto/generation.h"
 
 /* The number of independent RPC servers that must agree before a share is submitted. */
 #define CTL_CHAIN_RPC_COUNT 2
@@ -12,5 +13,5 @@ struct ctl_recovery_options {
     const char *chain_rpc[CTL_CHAIN_RPC_COUNT];
     bool without_text;
     bool switches_branch;
-    uint32_t confirmed_generation; /* 0: none. */
+    uint8_t confirmed_hash[GENERATION_HASH_BYTES]; /* Zero: none. */
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands for the recovery of the master secret: their options, help and examples. */
+#include "base/text.h"
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/commands/recovery/share_file.h"
@@ -11,12 +12,10 @@ static bool parse_chain_rpc(const char *text, void *field) {
 }
 
 static bool parse_confirmed(const char *text, void *field) {
-    uint64_t number = 0;
-    if (!cli_parse_u64(text, &number) || number == 0 || number > GENERATION_MAX) {
-        return false;
-    }
-    *(uint32_t *)field = (uint32_t)number;
-    return true;
+    struct writer hash = { field, 0, GENERATION_HASH_BYTES };
+    const char *why = NULL;
+    return text_read_hex(text_setting(text), &hash, &why).err == E_OK &&
+           hash.len == GENERATION_HASH_BYTES;
 }
 
 static const struct cli_option options[] = {
@@ -27,10 +26,10 @@ static const struct cli_option options[] = {
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "switch-branch", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.switches_branch), "",
       "Move a node to the share's generation, although that does not descend from the node's." },
-    { "confirm-generation", "N", NULL, 0, parse_confirmed, CTL_FIELD(recovery.confirmed_generation),
-      "a number from 1 to 128",
-      "Declare generation N genuine. With approval on, the share of a skipped generation below it "
-      "needs this." },
+    { "confirm-generation", "HASH", NULL, 0, parse_confirmed, CTL_FIELD(recovery.confirmed_hash),
+      "0x and 64 hex digits",
+      "Declare the generation with this hash genuine. With approval on, the share of a skipped "
+      "generation below it needs this." },
 };
 
 static const struct ctl_option_use recovery_fetch_options[] = {
