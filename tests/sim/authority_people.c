@@ -130,7 +130,10 @@ static bool is_stray(const struct authority_node *n) {
     if (w->cluster == NULL) {
         return n->root != NULL && n->root->is_foreign;
     }
-    return n->root != NULL && (n->root != w->cluster || authority_newest(n)->is_foreign);
+    /* A node can be deceived before it has adopted the secret. It then refuses the custodians' shares. */
+    const struct rotation *r = n->is_up ? n->rotations[w->cluster->id] : NULL;
+    return (n->root != NULL && n->root != w->cluster) ||
+           (r != NULL && authority_find(n->world, rotation_report_newest(&r->own))->is_foreign);
 }
 
 static bool has_stray(const struct authority_world *w) {
