@@ -167,6 +167,12 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     user.shares.mkdir()
     subprocess.run(["age", "-r", world.custodians.recipients[2], "-o", user.shares / "share-2.age"],
                    input=secret, check=True)
+    # A share without its text is offered only while an entry is missing.
+    net.append_generation(4, *("0x" + word.hex() for word in (
+        os.urandom(32), world.hash, os.urandom(32))))
+    eventually("that entry is read", lambda: world.state().entry_count == 4, every_s=0.2)
+    assert "add --confirm-generation" in user.give(*pinned, "--without-text", code=4).stderr
+    command("--skip", "4")
     (user.shares / "share-2.txt").write_text(text_of(2))
     for words in (), ("--switch-branch",), ("--confirm-generation", world.newest.hex()):
         assert "add --confirm-generation" in user.give(*pinned, *words, code=4).stderr

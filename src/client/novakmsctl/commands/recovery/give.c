@@ -230,17 +230,32 @@ static bool is_confirmed(const struct gift *gift) {
         (struct span){ gift->options->recovery.confirmed_hash, GENERATION_HASH_BYTES });
 }
 
-/* If the node's newest generation is an attacker's, a skipped one below it is the cluster's real one. */
+/* Returns true if the share may be of a skipped generation that does not descend from the node's newest. */
+static bool may_be_other_branch(const struct gift *gift) {
+    const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(gift->node);
+    const struct ctl_share_file *file = gift->share->file;
+    if (!has_text(gift->share)) {
+        return own->n_skipped > 0;
+    }
+    for (size_t i = 0; i < file->lineage.count; i++) {
+        const struct span parent = { file->lineage.at[i].parent_hash, GENERATION_HASH_BYTES };
+        if (span_equal(span_of(own->newest_hash), parent)) {
+            return false;
+        }
+    }
+    return ctl_recovery_is_skipped(gift->node, file->fields.generation);
+}
+
+/* If the node's newest generation is an attacker's, a skipped one on another branch is the cluster's real one. */
 static bool check_detached(const struct gift *gift) {
     const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(gift->node);
-    const uint32_t generation = gift->share->file->fields.generation;
     if (!ctl_node_recovery(gift->node)->requires_approval || own->newest_hash.len == 0 ||
-        generation >= own->newest || !ctl_recovery_is_skipped(gift->node, generation) ||
-        is_confirmed(gift)) {
+        !may_be_other_branch(gift) || is_confirmed(gift)) {
         return true;
     }
     ctl_complain(
-        "%s uses generation %" PRIu32 ", which does not descend from this share's. An attacker may "
+        "%s uses generation %" PRIu32
+        ", which may be on another branch than this share. An attacker may "
         "have made it. Read docs/operators/runbooks/generations.md, and add --confirm-generation "
         "with the hash of the last real rotation, from your own records. Nothing was given.",
         gift->node->server, own->newest);
