@@ -26,6 +26,7 @@
     X("FetchShare", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
     X("GenerateDataKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("Get", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
+    X("GetApplication", "novakms.v1.AgentService", NO_SIDE_EFFECTS) \
     X("GetApprovalChallenge", "novakms.v1.ApprovalService", NO_SIDE_EFFECTS) \
     X("GetAttestation", "novakms.v1.NodeService", NO_SIDE_EFFECTS) \
     X("GetChallenge", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
@@ -47,6 +48,7 @@
     X("ListSecrets", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("ListSecrets", "novakms.v1.OwnerService", NO_SIDE_EFFECTS) \
     X("PrepareRotation", "novakms.v1.RotationService", IDEMPOTENT) \
+    X("ProveSigner", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("Pull", "novakms.v1.PeerService", IDEMPOTENT) \
     X("ReadAudit", "novakms.v1.AuditService", NO_SIDE_EFFECTS) \
     X("ReadAudit", "novakms.v1.OwnerService", NO_SIDE_EFFECTS) \

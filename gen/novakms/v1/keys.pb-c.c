@@ -7,6 +7,51 @@
 #endif
 
 #include "novakms/v1/keys.pb-c.h"
+void   novakms__v1__version_run__init
+                     (Novakms__V1__VersionRun         *message)
+{
+  static const Novakms__V1__VersionRun init_value = NOVAKMS__V1__VERSION_RUN__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__version_run__get_packed_size
+                     (const Novakms__V1__VersionRun *message)
+{
+  assert(message->base.descriptor == &novakms__v1__version_run__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__version_run__pack
+                     (const Novakms__V1__VersionRun *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__version_run__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__version_run__pack_to_buffer
+                     (const Novakms__V1__VersionRun *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__version_run__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VersionRun *
+       novakms__v1__version_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VersionRun *)
+     protobuf_c_message_unpack (&novakms__v1__version_run__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__version_run__free_unpacked
+                     (Novakms__V1__VersionRun *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__version_run__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__key_info__init
                      (Novakms__V1__KeyInfo         *message)
 {
@@ -1492,7 +1537,148 @@ void   novakms__v1__list_secrets_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__list_secrets_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[8] =
+void   novakms__v1__prove_signer_request__init
+                     (Novakms__V1__ProveSignerRequest         *message)
+{
+  static const Novakms__V1__ProveSignerRequest init_value = NOVAKMS__V1__PROVE_SIGNER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__prove_signer_request__get_packed_size
+                     (const Novakms__V1__ProveSignerRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__prove_signer_request__pack
+                     (const Novakms__V1__ProveSignerRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__prove_signer_request__pack_to_buffer
+                     (const Novakms__V1__ProveSignerRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ProveSignerRequest *
+       novakms__v1__prove_signer_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ProveSignerRequest *)
+     protobuf_c_message_unpack (&novakms__v1__prove_signer_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__prove_signer_request__free_unpacked
+                     (Novakms__V1__ProveSignerRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__prove_signer_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__prove_signer_response__init
+                     (Novakms__V1__ProveSignerResponse         *message)
+{
+  static const Novakms__V1__ProveSignerResponse init_value = NOVAKMS__V1__PROVE_SIGNER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__prove_signer_response__get_packed_size
+                     (const Novakms__V1__ProveSignerResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__prove_signer_response__pack
+                     (const Novakms__V1__ProveSignerResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__prove_signer_response__pack_to_buffer
+                     (const Novakms__V1__ProveSignerResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__prove_signer_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ProveSignerResponse *
+       novakms__v1__prove_signer_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ProveSignerResponse *)
+     protobuf_c_message_unpack (&novakms__v1__prove_signer_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__prove_signer_response__free_unpacked
+                     (Novakms__V1__ProveSignerResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__prove_signer_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor novakms__v1__version_run__field_descriptors[2] =
+{
+  {
+    "first_version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VersionRun, first_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VersionRun, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__version_run__field_indices_by_name[] = {
+  0,   /* field[0] = first_version */
+  1,   /* field[1] = generation */
+};
+static const ProtobufCIntRange novakms__v1__version_run__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__version_run__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VersionRun",
+  "VersionRun",
+  "Novakms__V1__VersionRun",
+  "novakms.v1",
+  sizeof(Novakms__V1__VersionRun),
+  2,
+  novakms__v1__version_run__field_descriptors,
+  novakms__v1__version_run__field_indices_by_name,
+  1,  novakms__v1__version_run__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__version_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[10] =
 {
   {
     "name",
@@ -1590,21 +1776,47 @@ static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[8
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "runs",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__KeyInfo, n_runs),
+    offsetof(Novakms__V1__KeyInfo, runs),
+    &novakms__v1__version_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "enabled_unix_ms",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__KeyInfo, enabled_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__key_info__field_indices_by_name[] = {
   7,   /* field[7] = changed_unix_ms */
   6,   /* field[6] = created_unix_ms */
+  9,   /* field[9] = enabled_unix_ms */
   5,   /* field[5] = generation */
   2,   /* field[2] = is_public */
   4,   /* field[4] = lowest_enabled_version */
   0,   /* field[0] = name */
   3,   /* field[3] = newest_version */
+  8,   /* field[8] = runs */
   1,   /* field[1] = type */
 };
 static const ProtobufCIntRange novakms__v1__key_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor =
 {
@@ -1614,7 +1826,7 @@ const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor =
   "Novakms__V1__KeyInfo",
   "novakms.v1",
   sizeof(Novakms__V1__KeyInfo),
-  8,
+  10,
   novakms__v1__key_info__field_descriptors,
   novakms__v1__key_info__field_indices_by_name,
   1,  novakms__v1__key_info__number_ranges,
@@ -2144,7 +2356,7 @@ const ProtobufCMessageDescriptor novakms__v1__disable_key_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__disable_key_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__encrypt_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__encrypt_request__field_descriptors[4] =
 {
   {
     "name",
@@ -2182,16 +2394,29 @@ static const ProtobufCFieldDescriptor novakms__v1__encrypt_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__EncryptRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__encrypt_request__field_indices_by_name[] = {
   2,   /* field[2] = associated_data */
   0,   /* field[0] = name */
   1,   /* field[1] = plaintext */
+  3,   /* field[3] = version */
 };
 static const ProtobufCIntRange novakms__v1__encrypt_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__encrypt_request__descriptor =
 {
@@ -2201,7 +2426,7 @@ const ProtobufCMessageDescriptor novakms__v1__encrypt_request__descriptor =
   "Novakms__V1__EncryptRequest",
   "novakms.v1",
   sizeof(Novakms__V1__EncryptRequest),
-  3,
+  4,
   novakms__v1__encrypt_request__field_descriptors,
   novakms__v1__encrypt_request__field_indices_by_name,
   1,  novakms__v1__encrypt_request__number_ranges,
@@ -2387,7 +2612,7 @@ const ProtobufCMessageDescriptor novakms__v1__decrypt_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__decrypt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__rewrap_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__rewrap_request__field_descriptors[5] =
 {
   {
     "name",
@@ -2425,16 +2650,42 @@ static const ProtobufCFieldDescriptor novakms__v1__rewrap_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RewrapRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__RewrapRequest, n_runs),
+    offsetof(Novakms__V1__RewrapRequest, runs),
+    &novakms__v1__version_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__rewrap_request__field_indices_by_name[] = {
   2,   /* field[2] = associated_data */
   1,   /* field[1] = ciphertext */
   0,   /* field[0] = name */
+  4,   /* field[4] = runs */
+  3,   /* field[3] = version */
 };
 static const ProtobufCIntRange novakms__v1__rewrap_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__rewrap_request__descriptor =
 {
@@ -2444,7 +2695,7 @@ const ProtobufCMessageDescriptor novakms__v1__rewrap_request__descriptor =
   "Novakms__V1__RewrapRequest",
   "novakms.v1",
   sizeof(Novakms__V1__RewrapRequest),
-  3,
+  5,
   novakms__v1__rewrap_request__field_descriptors,
   novakms__v1__rewrap_request__field_indices_by_name,
   1,  novakms__v1__rewrap_request__number_ranges,
@@ -2502,7 +2753,7 @@ const ProtobufCMessageDescriptor novakms__v1__rewrap_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__rewrap_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__generate_data_key_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__generate_data_key_request__field_descriptors[4] =
 {
   {
     "name",
@@ -2540,16 +2791,29 @@ static const ProtobufCFieldDescriptor novakms__v1__generate_data_key_request__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GenerateDataKeyRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__generate_data_key_request__field_indices_by_name[] = {
   2,   /* field[2] = associated_data */
   1,   /* field[1] = length */
   0,   /* field[0] = name */
+  3,   /* field[3] = version */
 };
 static const ProtobufCIntRange novakms__v1__generate_data_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__generate_data_key_request__descriptor =
 {
@@ -2559,7 +2823,7 @@ const ProtobufCMessageDescriptor novakms__v1__generate_data_key_request__descrip
   "Novakms__V1__GenerateDataKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GenerateDataKeyRequest),
-  3,
+  4,
   novakms__v1__generate_data_key_request__field_descriptors,
   novakms__v1__generate_data_key_request__field_indices_by_name,
   1,  novakms__v1__generate_data_key_request__number_ranges,
@@ -2681,7 +2945,7 @@ const ProtobufCMessageDescriptor novakms__v1__batch_cipher_entry__descriptor =
   (ProtobufCMessageInit) novakms__v1__batch_cipher_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__batch_cipher_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__batch_cipher_request__field_descriptors[4] =
 {
   {
     "name",
@@ -2707,15 +2971,41 @@ static const ProtobufCFieldDescriptor novakms__v1__batch_cipher_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__BatchCipherRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__BatchCipherRequest, n_runs),
+    offsetof(Novakms__V1__BatchCipherRequest, runs),
+    &novakms__v1__version_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__batch_cipher_request__field_indices_by_name[] = {
   1,   /* field[1] = entries */
   0,   /* field[0] = name */
+  3,   /* field[3] = runs */
+  2,   /* field[2] = version */
 };
 static const ProtobufCIntRange novakms__v1__batch_cipher_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__batch_cipher_request__descriptor =
 {
@@ -2725,7 +3015,7 @@ const ProtobufCMessageDescriptor novakms__v1__batch_cipher_request__descriptor =
   "Novakms__V1__BatchCipherRequest",
   "novakms.v1",
   sizeof(Novakms__V1__BatchCipherRequest),
-  2,
+  4,
   novakms__v1__batch_cipher_request__field_descriptors,
   novakms__v1__batch_cipher_request__field_indices_by_name,
   1,  novakms__v1__batch_cipher_request__number_ranges,
@@ -3565,6 +3855,95 @@ const ProtobufCMessageDescriptor novakms__v1__list_secrets_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__list_secrets_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor novakms__v1__prove_signer_request__field_descriptors[2] =
+{
+  {
+    "generation",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ProveSignerRequest, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "app_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ProveSignerRequest, app_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__prove_signer_request__field_indices_by_name[] = {
+  1,   /* field[1] = app_id */
+  0,   /* field[0] = generation */
+};
+static const ProtobufCIntRange novakms__v1__prove_signer_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__prove_signer_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ProveSignerRequest",
+  "ProveSignerRequest",
+  "Novakms__V1__ProveSignerRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__ProveSignerRequest),
+  2,
+  novakms__v1__prove_signer_request__field_descriptors,
+  novakms__v1__prove_signer_request__field_indices_by_name,
+  1,  novakms__v1__prove_signer_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__prove_signer_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__prove_signer_response__field_descriptors[1] =
+{
+  {
+    "signature",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ProveSignerResponse, signature),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__prove_signer_response__field_indices_by_name[] = {
+  0,   /* field[0] = signature */
+};
+static const ProtobufCIntRange novakms__v1__prove_signer_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__prove_signer_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ProveSignerResponse",
+  "ProveSignerResponse",
+  "Novakms__V1__ProveSignerResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__ProveSignerResponse),
+  1,
+  novakms__v1__prove_signer_response__field_descriptors,
+  novakms__v1__prove_signer_response__field_indices_by_name,
+  1,  novakms__v1__prove_signer_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__prove_signer_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue novakms__v1__key_type__enum_values_by_number[6] =
 {
   { "KEY_TYPE_UNSPECIFIED", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED", 0 },
@@ -3601,7 +3980,7 @@ const ProtobufCEnumDescriptor novakms__v1__key_type__descriptor =
   novakms__v1__key_type__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[16] =
+static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[17] =
 {
   { "CreateKey", &novakms__v1__create_key_request__descriptor, &novakms__v1__create_key_response__descriptor },
   { "DescribeKey", &novakms__v1__describe_key_request__descriptor, &novakms__v1__describe_key_response__descriptor },
@@ -3619,6 +3998,7 @@ static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descript
   { "GetPublicKey", &novakms__v1__get_public_key_request__descriptor, &novakms__v1__get_public_key_response__descriptor },
   { "GetSecret", &novakms__v1__get_secret_request__descriptor, &novakms__v1__get_secret_response__descriptor },
   { "ListSecrets", &novakms__v1__list_secrets_request__descriptor, &novakms__v1__list_secrets_response__descriptor },
+  { "ProveSigner", &novakms__v1__prove_signer_request__descriptor, &novakms__v1__prove_signer_response__descriptor },
 };
 const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   10,        /* BatchDecrypt */
@@ -3634,6 +4014,7 @@ const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   14,        /* GetSecret */
   2,        /* ListKeys */
   15,        /* ListSecrets */
+  16,        /* ProveSigner */
   7,        /* Rewrap */
   3,        /* RotateKey */
   12         /* Sign */
@@ -3645,7 +4026,7 @@ const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor =
   "KeyService",
   "Novakms__V1__KeyService",
   "novakms.v1",
-  16,
+  17,
   novakms__v1__key_service__method_descriptors,
   novakms__v1__key_service__method_indices_by_name
 };
@@ -3776,6 +4157,14 @@ void novakms__v1__key_service__list_secrets(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
   service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__prove_signer(ProtobufCService *service,
+                                            const Novakms__V1__ProveSignerRequest *input,
+                                            Novakms__V1__ProveSignerResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
                                      Novakms__V1__KeyService_ServiceDestroy destroy)

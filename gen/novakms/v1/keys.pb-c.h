@@ -16,6 +16,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 #include "novakms/v1/kms.pb-c.h"
 
+typedef struct Novakms__V1__VersionRun Novakms__V1__VersionRun;
 typedef struct Novakms__V1__KeyInfo Novakms__V1__KeyInfo;
 typedef struct Novakms__V1__CreateKeyRequest Novakms__V1__CreateKeyRequest;
 typedef struct Novakms__V1__CreateKeyResponse Novakms__V1__CreateKeyResponse;
@@ -49,6 +50,8 @@ typedef struct Novakms__V1__GetSecretRequest Novakms__V1__GetSecretRequest;
 typedef struct Novakms__V1__GetSecretResponse Novakms__V1__GetSecretResponse;
 typedef struct Novakms__V1__ListSecretsRequest Novakms__V1__ListSecretsRequest;
 typedef struct Novakms__V1__ListSecretsResponse Novakms__V1__ListSecretsResponse;
+typedef struct Novakms__V1__ProveSignerRequest Novakms__V1__ProveSignerRequest;
+typedef struct Novakms__V1__ProveSignerResponse Novakms__V1__ProveSignerResponse;
 
 
 /* --- enums --- */
@@ -83,6 +86,20 @@ typedef enum _Novakms__V1__KeyType {
 
 /* --- messages --- */
 
+/*
+ * The versions from first_version up to the next run are derived from this generation of the master secret.
+ */
+struct  Novakms__V1__VersionRun
+{
+  ProtobufCMessage base;
+  uint32_t first_version;
+  uint32_t generation;
+};
+#define NOVAKMS__V1__VERSION_RUN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__version_run__descriptor) \
+    , 0, 0 }
+
+
 struct  Novakms__V1__KeyInfo
 {
   ProtobufCMessage base;
@@ -106,10 +123,19 @@ struct  Novakms__V1__KeyInfo
    * The time of the last rotation, or of the last change of lowest_enabled_version.
    */
   uint64_t changed_unix_ms;
+  /*
+   * The generation of each version, ascending from version 1. Empty from nodes up to release 0.3.0.
+   */
+  size_t n_runs;
+  Novakms__V1__VersionRun **runs;
+  /*
+   * When the app's owner last signed an enable of the key; 0 if never. It tells an enable from a restored record.
+   */
+  uint64_t enabled_unix_ms;
 };
 #define NOVAKMS__V1__KEY_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__key_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0,NULL, 0 }
 
 
 typedef enum {
@@ -289,10 +315,14 @@ struct  Novakms__V1__EncryptRequest
    * Authenticated, but not part of the ciphertext: decryption needs the same bytes. At most 64 KiB.
    */
   ProtobufCBinaryData associated_data;
+  /*
+   * The version that encrypts; see the top of this file. 0: the newest.
+   */
+  uint32_t version;
 };
 #define NOVAKMS__V1__ENCRYPT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__encrypt_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__EncryptResponse
@@ -349,10 +379,20 @@ struct  Novakms__V1__RewrapRequest
   char *name;
   ProtobufCBinaryData ciphertext;
   ProtobufCBinaryData associated_data;
+  /*
+   * The version that encrypts; see the top of this file. 0: the newest.
+   */
+  uint32_t version;
+  /*
+   * The generation that each version of a ciphertext must have, in place of the record's or the selector's.
+   * Needs a selector. At most 129, ascending. Take them from your own records, never from a ciphertext.
+   */
+  size_t n_runs;
+  Novakms__V1__VersionRun **runs;
 };
 #define NOVAKMS__V1__REWRAP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__rewrap_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0, 0,NULL }
 
 
 struct  Novakms__V1__RewrapResponse
@@ -378,10 +418,14 @@ struct  Novakms__V1__GenerateDataKeyRequest
    */
   uint32_t length;
   ProtobufCBinaryData associated_data;
+  /*
+   * The version that encrypts; see the top of this file. 0: the newest.
+   */
+  uint32_t version;
 };
 #define NOVAKMS__V1__GENERATE_DATA_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__generate_data_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__GenerateDataKeyResponse
@@ -422,10 +466,16 @@ struct  Novakms__V1__BatchCipherRequest
    */
   size_t n_entries;
   Novakms__V1__BatchCipherEntry **entries;
+  /*
+   * As in RewrapRequest. BatchEncrypt ignores runs, and BatchDecrypt ignores version.
+   */
+  uint32_t version;
+  size_t n_runs;
+  Novakms__V1__VersionRun **runs;
 };
 #define NOVAKMS__V1__BATCH_CIPHER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__batch_cipher_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0,NULL, 0, 0,NULL }
 
 
 struct  Novakms__V1__BatchCipherItem
@@ -626,6 +676,52 @@ struct  Novakms__V1__ListSecretsResponse
     , 0,NULL, 0 }
 
 
+struct  Novakms__V1__ProveSignerRequest
+{
+  ProtobufCMessage base;
+  uint32_t generation;
+  /*
+   * If not 0, the node refuses this connection's later calls while the caller is registered under another app.
+   */
+  uint64_t app_id;
+};
+#define NOVAKMS__V1__PROVE_SIGNER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__prove_signer_request__descriptor) \
+    , 0, 0 }
+
+
+struct  Novakms__V1__ProveSignerResponse
+{
+  ProtobufCMessage base;
+  /*
+   * An EIP-712 signature: r, s, v (27 or 28). docs/reference/named-keys.md has its types.
+   */
+  ProtobufCBinaryData signature;
+};
+#define NOVAKMS__V1__PROVE_SIGNER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__prove_signer_response__descriptor) \
+    , {0,NULL} }
+
+
+/* Novakms__V1__VersionRun methods */
+void   novakms__v1__version_run__init
+                     (Novakms__V1__VersionRun         *message);
+size_t novakms__v1__version_run__get_packed_size
+                     (const Novakms__V1__VersionRun   *message);
+size_t novakms__v1__version_run__pack
+                     (const Novakms__V1__VersionRun   *message,
+                      uint8_t             *out);
+size_t novakms__v1__version_run__pack_to_buffer
+                     (const Novakms__V1__VersionRun   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__VersionRun *
+       novakms__v1__version_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__version_run__free_unpacked
+                     (Novakms__V1__VersionRun *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__KeyInfo methods */
 void   novakms__v1__key_info__init
                      (Novakms__V1__KeyInfo         *message);
@@ -1253,8 +1349,49 @@ Novakms__V1__ListSecretsResponse *
 void   novakms__v1__list_secrets_response__free_unpacked
                      (Novakms__V1__ListSecretsResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__ProveSignerRequest methods */
+void   novakms__v1__prove_signer_request__init
+                     (Novakms__V1__ProveSignerRequest         *message);
+size_t novakms__v1__prove_signer_request__get_packed_size
+                     (const Novakms__V1__ProveSignerRequest   *message);
+size_t novakms__v1__prove_signer_request__pack
+                     (const Novakms__V1__ProveSignerRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__prove_signer_request__pack_to_buffer
+                     (const Novakms__V1__ProveSignerRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ProveSignerRequest *
+       novakms__v1__prove_signer_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__prove_signer_request__free_unpacked
+                     (Novakms__V1__ProveSignerRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ProveSignerResponse methods */
+void   novakms__v1__prove_signer_response__init
+                     (Novakms__V1__ProveSignerResponse         *message);
+size_t novakms__v1__prove_signer_response__get_packed_size
+                     (const Novakms__V1__ProveSignerResponse   *message);
+size_t novakms__v1__prove_signer_response__pack
+                     (const Novakms__V1__ProveSignerResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__prove_signer_response__pack_to_buffer
+                     (const Novakms__V1__ProveSignerResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ProveSignerResponse *
+       novakms__v1__prove_signer_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__prove_signer_response__free_unpacked
+                     (Novakms__V1__ProveSignerResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
+typedef void (*Novakms__V1__VersionRun_Closure)
+                 (const Novakms__V1__VersionRun *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__KeyInfo_Closure)
                  (const Novakms__V1__KeyInfo *message,
                   void *closure_data);
@@ -1354,6 +1491,12 @@ typedef void (*Novakms__V1__ListSecretsRequest_Closure)
 typedef void (*Novakms__V1__ListSecretsResponse_Closure)
                  (const Novakms__V1__ListSecretsResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__ProveSignerRequest_Closure)
+                 (const Novakms__V1__ProveSignerRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ProveSignerResponse_Closure)
+                 (const Novakms__V1__ProveSignerResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1425,6 +1568,10 @@ struct Novakms__V1__KeyService_Service
                        const Novakms__V1__ListSecretsRequest *input,
                        Novakms__V1__ListSecretsResponse_Closure closure,
                        void *closure_data);
+  void (*prove_signer)(Novakms__V1__KeyService_Service *service,
+                       const Novakms__V1__ProveSignerRequest *input,
+                       Novakms__V1__ProveSignerResponse_Closure closure,
+                       void *closure_data);
 };
 typedef void (*Novakms__V1__KeyService_ServiceDestroy)(Novakms__V1__KeyService_Service *);
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
@@ -1448,7 +1595,8 @@ void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
       function_prefix__ ## sign,\
       function_prefix__ ## get_public_key,\
       function_prefix__ ## get_secret,\
-      function_prefix__ ## list_secrets  }
+      function_prefix__ ## list_secrets,\
+      function_prefix__ ## prove_signer  }
 void novakms__v1__key_service__create_key(ProtobufCService *service,
                                           const Novakms__V1__CreateKeyRequest *input,
                                           Novakms__V1__CreateKeyResponse_Closure closure,
@@ -1513,6 +1661,10 @@ void novakms__v1__key_service__list_secrets(ProtobufCService *service,
                                             const Novakms__V1__ListSecretsRequest *input,
                                             Novakms__V1__ListSecretsResponse_Closure closure,
                                             void *closure_data);
+void novakms__v1__key_service__prove_signer(ProtobufCService *service,
+                                            const Novakms__V1__ProveSignerRequest *input,
+                                            Novakms__V1__ProveSignerResponse_Closure closure,
+                                            void *closure_data);
 typedef struct Novakms__V1__PublicKeyService_Service Novakms__V1__PublicKeyService_Service;
 struct Novakms__V1__PublicKeyService_Service
 {
@@ -1538,6 +1690,7 @@ void novakms__v1__public_key_service__get_published_key(ProtobufCService *servic
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    novakms__v1__key_type__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__version_run__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__create_key_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__create_key_response__descriptor;
@@ -1571,6 +1724,8 @@ extern const ProtobufCMessageDescriptor novakms__v1__get_secret_request__descrip
 extern const ProtobufCMessageDescriptor novakms__v1__get_secret_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_secrets_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_secrets_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__prove_signer_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__prove_signer_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__public_key_service__descriptor;
 

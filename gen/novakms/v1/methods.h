@@ -2,10 +2,10 @@
  * For the node: each method's row, types and service, in descriptor order. */
 #pragma once
 
+#include <novakms/v1/kms.pb-c.h>
 #include <novakms/v1/approval.pb-c.h>
 #include <novakms/v1/audit.pb-c.h>
 #include <novakms/v1/backup.pb-c.h>
-#include <novakms/v1/kms.pb-c.h>
 #include <novakms/v1/keys.pb-c.h>
 #include <novakms/v1/node.pb-c.h>
 #include <novakms/v1/owner.pb-c.h>
@@ -13,33 +13,6 @@
 #include <novakms/v1/recovery.pb-c.h>
 #include <novakms/v1/rotation.pb-c.h>
 
-extern const struct method_row method_ApprovalService_ListApprovals;
-typedef Novakms__V1__ListApprovalsRequest ApprovalService_ListApprovals_In;
-typedef Novakms__V1__ListApprovalsResponse ApprovalService_ListApprovals_Out;
-extern const struct method_row method_ApprovalService_GetApprovalChallenge;
-typedef Novakms__V1__GetApprovalChallengeRequest ApprovalService_GetApprovalChallenge_In;
-typedef Novakms__V1__GetApprovalChallengeResponse ApprovalService_GetApprovalChallenge_Out;
-extern const struct method_row method_ApprovalService_SubmitApproval;
-typedef Novakms__V1__SubmitApprovalRequest ApprovalService_SubmitApproval_In;
-typedef Novakms__V1__SubmitApprovalResponse ApprovalService_SubmitApproval_Out;
-extern const struct method_row method_AuditService_ReadAudit;
-typedef Novakms__V1__ReadAuditRequest AuditService_ReadAudit_In;
-typedef Novakms__V1__ReadAuditResponse AuditService_ReadAudit_Out;
-extern const struct method_row method_BackupService_ReadBackup;
-typedef Novakms__V1__ReadBackupRequest BackupService_ReadBackup_In;
-typedef Novakms__V1__ReadBackupResponse BackupService_ReadBackup_Out;
-extern const struct method_row method_BackupService_ShowBackup;
-typedef Novakms__V1__ShowBackupRequest BackupService_ShowBackup_In;
-typedef Novakms__V1__ShowBackupResponse BackupService_ShowBackup_Out;
-extern const struct method_row method_BackupService_RestoreBackup;
-typedef Novakms__V1__RestoreBackupRequest BackupService_RestoreBackup_In;
-typedef Novakms__V1__RestoreBackupResponse BackupService_RestoreBackup_Out;
-extern const struct method_row method_BackupService_CheckBackup;
-typedef Novakms__V1__CheckBackupRequest BackupService_CheckBackup_In;
-typedef Novakms__V1__CheckBackupResponse BackupService_CheckBackup_Out;
-extern const struct method_row method_BackupService_ConfirmBackup;
-typedef Novakms__V1__ConfirmBackupRequest BackupService_ConfirmBackup_In;
-typedef Novakms__V1__ConfirmBackupResponse BackupService_ConfirmBackup_Out;
 extern const struct method_row method_KmsService_Derive;
 typedef Novakms__V1__DeriveRequest KmsService_Derive_In;
 typedef Novakms__V1__DeriveResponse KmsService_Derive_Out;
@@ -79,6 +52,33 @@ typedef Novakms__V1__GetLatestResponse KmsService_GetLatest_Out;
 extern const struct method_row method_KmsService_GetUsage;
 typedef Novakms__V1__GetUsageRequest KmsService_GetUsage_In;
 typedef Novakms__V1__GetUsageResponse KmsService_GetUsage_Out;
+extern const struct method_row method_ApprovalService_ListApprovals;
+typedef Novakms__V1__ListApprovalsRequest ApprovalService_ListApprovals_In;
+typedef Novakms__V1__ListApprovalsResponse ApprovalService_ListApprovals_Out;
+extern const struct method_row method_ApprovalService_GetApprovalChallenge;
+typedef Novakms__V1__GetApprovalChallengeRequest ApprovalService_GetApprovalChallenge_In;
+typedef Novakms__V1__GetApprovalChallengeResponse ApprovalService_GetApprovalChallenge_Out;
+extern const struct method_row method_ApprovalService_SubmitApproval;
+typedef Novakms__V1__SubmitApprovalRequest ApprovalService_SubmitApproval_In;
+typedef Novakms__V1__SubmitApprovalResponse ApprovalService_SubmitApproval_Out;
+extern const struct method_row method_AuditService_ReadAudit;
+typedef Novakms__V1__ReadAuditRequest AuditService_ReadAudit_In;
+typedef Novakms__V1__ReadAuditResponse AuditService_ReadAudit_Out;
+extern const struct method_row method_BackupService_ReadBackup;
+typedef Novakms__V1__ReadBackupRequest BackupService_ReadBackup_In;
+typedef Novakms__V1__ReadBackupResponse BackupService_ReadBackup_Out;
+extern const struct method_row method_BackupService_ShowBackup;
+typedef Novakms__V1__ShowBackupRequest BackupService_ShowBackup_In;
+typedef Novakms__V1__ShowBackupResponse BackupService_ShowBackup_Out;
+extern const struct method_row method_BackupService_RestoreBackup;
+typedef Novakms__V1__RestoreBackupRequest BackupService_RestoreBackup_In;
+typedef Novakms__V1__RestoreBackupResponse BackupService_RestoreBackup_Out;
+extern const struct method_row method_BackupService_CheckBackup;
+typedef Novakms__V1__CheckBackupRequest BackupService_CheckBackup_In;
+typedef Novakms__V1__CheckBackupResponse BackupService_CheckBackup_Out;
+extern const struct method_row method_BackupService_ConfirmBackup;
+typedef Novakms__V1__ConfirmBackupRequest BackupService_ConfirmBackup_In;
+typedef Novakms__V1__ConfirmBackupResponse BackupService_ConfirmBackup_Out;
 extern const struct method_row method_KeyService_CreateKey;
 typedef Novakms__V1__CreateKeyRequest KeyService_CreateKey_In;
 typedef Novakms__V1__CreateKeyResponse KeyService_CreateKey_Out;
@@ -127,6 +127,9 @@ typedef Novakms__V1__GetSecretResponse KeyService_GetSecret_Out;
 extern const struct method_row method_KeyService_ListSecrets;
 typedef Novakms__V1__ListSecretsRequest KeyService_ListSecrets_In;
 typedef Novakms__V1__ListSecretsResponse KeyService_ListSecrets_Out;
+extern const struct method_row method_KeyService_ProveSigner;
+typedef Novakms__V1__ProveSignerRequest KeyService_ProveSigner_In;
+typedef Novakms__V1__ProveSignerResponse KeyService_ProveSigner_Out;
 extern const struct method_row method_PublicKeyService_GetPublishedKey;
 typedef Novakms__V1__GetPublishedKeyRequest PublicKeyService_GetPublishedKey_In;
 typedef Novakms__V1__GetPublicKeyResponse PublicKeyService_GetPublishedKey_Out;
@@ -218,15 +221,6 @@ extern const struct method_row method_Health_Check;
 extern const struct method_row method_Health_Watch;
 
 #define NOVAKMS_METHOD_MAP(X) \
-    X(ApprovalService_ListApprovals, &novakms__v1__approval_service__descriptor) \
-    X(ApprovalService_GetApprovalChallenge, &novakms__v1__approval_service__descriptor) \
-    X(ApprovalService_SubmitApproval, &novakms__v1__approval_service__descriptor) \
-    X(AuditService_ReadAudit, &novakms__v1__audit_service__descriptor) \
-    X(BackupService_ReadBackup, &novakms__v1__backup_service__descriptor) \
-    X(BackupService_ShowBackup, &novakms__v1__backup_service__descriptor) \
-    X(BackupService_RestoreBackup, &novakms__v1__backup_service__descriptor) \
-    X(BackupService_CheckBackup, &novakms__v1__backup_service__descriptor) \
-    X(BackupService_ConfirmBackup, &novakms__v1__backup_service__descriptor) \
     X(KmsService_Derive, &novakms__v1__kms_service__descriptor) \
     X(KmsService_Put, &novakms__v1__kms_service__descriptor) \
     X(KmsService_Get, &novakms__v1__kms_service__descriptor) \
@@ -240,6 +234,15 @@ extern const struct method_row method_Health_Watch;
     X(KmsService_DeleteIf, &novakms__v1__kms_service__descriptor) \
     X(KmsService_GetLatest, &novakms__v1__kms_service__descriptor) \
     X(KmsService_GetUsage, &novakms__v1__kms_service__descriptor) \
+    X(ApprovalService_ListApprovals, &novakms__v1__approval_service__descriptor) \
+    X(ApprovalService_GetApprovalChallenge, &novakms__v1__approval_service__descriptor) \
+    X(ApprovalService_SubmitApproval, &novakms__v1__approval_service__descriptor) \
+    X(AuditService_ReadAudit, &novakms__v1__audit_service__descriptor) \
+    X(BackupService_ReadBackup, &novakms__v1__backup_service__descriptor) \
+    X(BackupService_ShowBackup, &novakms__v1__backup_service__descriptor) \
+    X(BackupService_RestoreBackup, &novakms__v1__backup_service__descriptor) \
+    X(BackupService_CheckBackup, &novakms__v1__backup_service__descriptor) \
+    X(BackupService_ConfirmBackup, &novakms__v1__backup_service__descriptor) \
     X(KeyService_CreateKey, &novakms__v1__key_service__descriptor) \
     X(KeyService_DescribeKey, &novakms__v1__key_service__descriptor) \
     X(KeyService_ListKeys, &novakms__v1__key_service__descriptor) \
@@ -256,6 +259,7 @@ extern const struct method_row method_Health_Watch;
     X(KeyService_GetPublicKey, &novakms__v1__key_service__descriptor) \
     X(KeyService_GetSecret, &novakms__v1__key_service__descriptor) \
     X(KeyService_ListSecrets, &novakms__v1__key_service__descriptor) \
+    X(KeyService_ProveSigner, &novakms__v1__key_service__descriptor) \
     X(PublicKeyService_GetPublishedKey, &novakms__v1__public_key_service__descriptor) \
     X(NodeService_GetStatus, &novakms__v1__node_service__descriptor) \
     X(NodeService_ListNodes, &novakms__v1__node_service__descriptor) \

@@ -275,7 +275,9 @@ void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop) {
     creation->timer.data = creation;
     (void)uv_timer_init(loop, &creation->review_timer);
     creation->review_timer.data = creation;
-    (void)uv_timer_start(&creation->review_timer, review_cb, REVIEW_MS, REVIEW_MS);
+    if (keys_of(creation)->count > 0) {
+        (void)uv_timer_start(&creation->review_timer, review_cb, REVIEW_MS, REVIEW_MS);
+    }
 }
 
 void agent_creation_resume(struct agent_creation *creation) {

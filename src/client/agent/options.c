@@ -7,6 +7,7 @@
 
 #include "aws_kms/key.h"
 #include "base/text.h"
+#include "libnovakms/connect.h"
 
 #define WAIT_MS_MAX (24ull * 3600 * 1000)
 #define PORT_ALLOWED "a port from 1 to 65535, or 0 for any free one"
@@ -61,7 +62,16 @@ static bool parse_secret_names(const char *text, void *field) {
     return is_first && count > 0;
 }
 
+static bool parse_flag(const char *text, void *field) {
+    (void)text;
+    *(bool *)field = true;
+    return true;
+}
+
 static const struct cli_option options[] = {
+    /* It has no variable: the file must be part of the image. */
+    { "app", "FILE", NULL, 0, cli_parse_text, FIELD(app_path), "a file",
+      "The application file. In an enclave, no other option is needed." },
     CLI_WHERE_OPTIONS(0, 0),
     CLI_ATTESTATION_OPTIONS(0, NULL),
     CLI_IDENTITY_OPTION(0, "The application's key file."),
@@ -82,12 +92,14 @@ static const struct cli_option options[] = {
       "NAME=TYPE[,generation=N], for a key pair also [,public][,public-key=HEX], with up to 64 "
       "different names. TYPE is " NAMED_KEY_TYPE_NAMES,
       "Create this named key before COMMAND starts. May be repeated." },
+    { "no-selectors", NULL, NULL, 0, parse_flag, FIELD(refuses_selectors), NULL,
+      "Refuse key names with an @, for programs that put user input into them." },
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
       "Serve gRPC on 127.0.0.1 too. Any local user can get the keys." },
     { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
       "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Any local user can get the keys." },
     { "aws-kms-port", "PORT", NULL, 0, parse_port, FIELD(aws_port), PORT_ALLOWED,
-      "Serve the AWS KMS API on 127.0.0.1. Any local user can use the keys of --key." },
+      "Serve the AWS KMS API on 127.0.0.1. Any local user can use the keys of --app or --key." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -144,9 +156,10 @@ static RC check_aws_port(const struct agent_options *o, struct status *why) {
     if (!o->aws_port.is_wanted) {
         return OK;
     }
-    if (o->keys.count == 0) {
+    if (o->keys.count == 0 && o->app_path == NULL) {
         return FAIL(why, INVALID,
-                    "--aws-kms-port serves only the keys that --key NAME=TYPE lists.");
+                    "--aws-kms-port serves only the keys that --key NAME=TYPE lists, or those of "
+                    "--app FILE.");
     }
     for (size_t i = 0; i < o->keys.count; i++) {
         if (span_has_prefix(o->keys.at[i].name, SPAN_LIT(AWS_ALIAS_PREFIX))) {
@@ -160,6 +173,45 @@ static RC check_aws_port(const struct agent_options *o, struct status *why) {
                     "--aws-kms-port sets " AGENT_AWS_VARIABLE
                     ", no_proxy and NO_PROXY; remove them from --secrets-env.");
     }
+    return OK;
+}
+
+/* An enclave's host may control the environment, so with --app it names no node and no identity. */
+static RC read_app_environment(const struct cli_line *line, struct status *why) {
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        const char *variable = options[i].env;
+        if (options[i].field >= CLI_WHERE(timeout_ms)) {
+            TRY(cli_read_variable(line, i, why));
+        } else if (variable != NULL && !line->is_given[i] && text_variable(variable) != NULL) {
+            (void)fprintf(stderr, "novakms-agent: warning: --app ignores %s; use --%s instead.\n",
+                          variable, options[i].name);
+        }
+    }
+    return OK;
+}
+
+static RC read_app(struct agent_options *o, struct status *why) {
+    static struct app_file file;
+    struct wallet address;
+    if (o->keys.count > 0) {
+        return FAIL(why, INVALID,
+                    "--app and --key exclude each other. Take the keys over with novakmsctl app "
+                    "init --from.");
+    }
+    if (o->odyn_url != NULL && o->where.identity != NULL) {
+        return check_identity(o, why);
+    }
+    if (o->where.rpc_url == NULL && o->where.registry != NULL &&
+        text_read_wallet(text_setting(o->where.registry), &address).err == E_OK) {
+        o->where.rpc_url = CLIENT_RPC_URL_DEFAULT;
+    }
+    const struct novakms_cfg cfg = cli_where_cfg(&o->where);
+    TRY(client_app_read(o->app_path, &cfg, &file, why));
+    if (file.is_bound && o->app_id != 0 && o->app_id != file.app_id) {
+        return FAIL(why, INVALID,
+                    "--app-id differs from the application file's; remove the option.");
+    }
+    o->app = &file;
     return OK;
 }
 
@@ -184,12 +236,16 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
         return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
     }
     TRY(check_aws_port(out, why));
-    TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
-    TRY(cli_where_check(&out->where, why));
+    if (out->app_path != NULL) {
+        TRY(read_app_environment(&line, why));
+    } else {
+        TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
+        TRY(cli_where_check(&out->where, why));
+    }
     if (out->where.attestation_root != NULL && out->where.measurements == NULL) {
         return FAIL(why, INVALID, "--attestation-root needs --measurement.");
     }
-    return check_identity(out, why);
+    return out->app_path != NULL ? read_app(out, why) : check_identity(out, why);
 }
 
 bool agent_is_secret(const struct agent_options *o, const char *entry) {

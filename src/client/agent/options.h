@@ -3,6 +3,7 @@
 #pragma once
 
 #include "agent/key_list.h"
+#include "libnovakms/app_file.h"
 #include "options/where.h"
 
 #define AGENT_SOCKET_VARIABLE "NOVAKMS_SOCKET"
@@ -25,6 +26,9 @@ struct agent_options {
     const char *secret_names; /* A list for text_setting and text_next. NULL: not given. */
     uint64_t app_id;          /* 0: any. */
     struct agent_key_list keys;
+    const char *app_path;       /* NULL: not given. */
+    const struct app_file *app; /* Its contents, in static memory; or NULL. */
+    bool refuses_selectors;
     struct agent_port grpc_port;
     struct agent_port platform_port;
     struct agent_port aws_port;
@@ -32,7 +36,7 @@ struct agent_options {
     bool is_answered;     /* --help or --version was printed; exit now. */
 };
 
-/* Fills *out without opening files or connections. Errors: INVALID. */
+/* Fills *out, and reads the application file. Opens no connection. Errors: INVALID, and those of client_app_read. */
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[], struct status *why);
 /* Returns true if the environment entry "NAME=value" is one of the agent's settings. */
 bool agent_is_setting(const char *entry);

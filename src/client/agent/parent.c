@@ -96,14 +96,15 @@ static const char *missing(const struct parent *p) {
     if (p->options->app_id != 0 && atomic_load(&p->memory->app_id) == 0) {
         return "registration under --app-id";
     }
-    if (p->options->keys.count > 0 && !atomic_load(&p->memory->has_keys)) {
+    if ((p->options->keys.count > 0 || p->options->app != NULL) &&
+        !atomic_load(&p->memory->has_keys)) {
         return "keys";
     }
     return p->secrets != NULL && !atomic_load(&p->secrets->is_complete) ? "secrets" : NULL;
 }
 
 static bool has_requirements(const struct agent_options *o) {
-    return o->app_id != 0 || o->keys.count > 0 || o->secret_names != NULL;
+    return o->app_id != 0 || o->keys.count > 0 || o->app != NULL || o->secret_names != NULL;
 }
 
 static void start_application(struct parent *p) {
@@ -180,9 +181,13 @@ static bool asks_to_stop(int number) {
     return number == SIGTERM || number == SIGINT || number == SIGQUIT || is_hangup;
 }
 
-/* Keys are available. Lets the application start, unless it waits for more. */
+/* The agent has news. Lets the application start, unless it waits for more or never can. */
 static void release(struct parent *p) {
-    if (p->is_held && missing(p) == NULL) {
+    if (atomic_load(&p->memory->has_conflict)) {
+        LOG(ERROR, "agent.wait", "the application file contradicts an existing key");
+        p->is_over = true;
+        p->exit_code = AGENT_EXIT_NOT_STARTED;
+    } else if (p->is_held && missing(p) == NULL) {
         p->application_at_ms = 0;
         p->is_held = false;
     }

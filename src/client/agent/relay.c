@@ -81,10 +81,27 @@ static void forward(void *ctx) {
     }
 }
 
+/* Returns true if it has ended the call. */
+static bool refuse_selector(const ProtobufCService *service, const ProtobufCMessage *request,
+                            struct rpc_call *call) {
+    const char *name = service->descriptor == &novakms__v1__key_service__descriptor
+                           ? guard_name_of(request)
+                           : NULL;
+    struct status why;
+    if (name == NULL || guard_refuse_selector(name, &why).err == E_OK) {
+        return false;
+    }
+    rpc_call_fail(call, &why, NULL);
+    return true;
+}
+
 static void invoke(ProtobufCService *service, unsigned method_idx, const ProtobufCMessage *request,
                    ProtobufCClosure closure, void *closure_data) {
     struct agent_upstream *upstream = ((struct agent_relay *)service)->upstream;
     struct rpc_call *call = rpc_call_from(closure_data);
+    if (upstream->options->refuses_selectors && refuse_selector(service, request, call)) {
+        return;
+    }
     struct way_back *back =
         arena_take(rpc_call_arena(call), sizeof(*back) + request->descriptor->sizeof_message);
     if (back == NULL) {

@@ -7,6 +7,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "agent/app.h"
 #include "agent/app_wallet.h"
 #include "agent/aws.h"
 #include "agent/http_port.h"
@@ -41,6 +42,7 @@ struct agent {
     struct agent_upstream upstream;
     struct agent_fetch fetch;
     struct agent_creation creation;
+    struct agent_app app;
     struct agent_relay relays[RELAY_COUNT];
     struct agent_http_port platform;
     struct agent_http_port aws;
@@ -54,8 +56,21 @@ static void tell_parent(void) {
 }
 
 static void create_keys(void *ctx) {
-    agent_creation_resume(ctx);
+    struct agent *a = ctx;
+    if (a->upstream.options->app != NULL) {
+        agent_app_resume(&a->app);
+    } else {
+        agent_creation_resume(&a->creation);
+    }
     tell_parent(); /* An earlier agent process may have finished without telling. */
+}
+
+static void note_refused(void *ctx, const struct client_raw *raw) {
+    agent_creation_note_refused(&((struct agent *)ctx)->creation, raw);
+}
+
+static void note_key(void *ctx, const struct keeper_note *note) {
+    agent_app_note(&((struct agent *)ctx)->app, note);
 }
 
 static void tell_done(void *ctx) {
@@ -70,7 +85,7 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
     (void)worker_idx;
     struct agent *a = ctx;
     *out = (struct rpc_worker_cfg){
-        .service_count = RELAY_COUNT,
+        .service_count = RELAY_COUNT + 1,
         .authority = { .ctx = &a->upstream, .is_serving = is_serving },
     };
     for (size_t i = 0; i < RELAY_COUNT; i++) {
@@ -79,6 +94,8 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
         out->services[i] =
             (struct rpc_service){ .service = &a->relays[i].service, .is_public = true };
     }
+    out->services[RELAY_COUNT] =
+        (struct rpc_service){ .service = agent_app_service(&a->app), .is_public = true };
     agent_platform_add_routes(&a->platform.site, &a->upstream);
     agent_app_wallet_add_routes(&a->platform.site, &a->upstream);
     agent_aws_add_routes(&a->aws.site, &a->creation);
@@ -105,6 +122,7 @@ static void start_upstream(void *ctx) {
     (void)uv_prepare_init(net_io_loop(a->platform.io), &a->wiper);
     (void)uv_prepare_start(&a->wiper, wipe_stack_cb);
     agent_creation_init(&a->creation, net_io_loop(a->platform.io));
+    agent_app_init(&a->app, net_io_loop(a->platform.io));
     agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
     agent_fetch_start(&a->fetch, net_io_loop(a->platform.io));
     tell_done(a);
@@ -128,6 +146,7 @@ static void close_upstream(void *ctx) {
     struct agent *a = ctx;
     uv_close((uv_handle_t *)&a->wiper, NULL);
     agent_creation_close(&a->creation);
+    agent_app_close(&a->app);
     agent_fetch_close(&a->fetch);
     agent_upstream_close(&a->upstream, a, tell_done);
 }
@@ -219,8 +238,10 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
     a.upstream = (struct agent_upstream){ .options = o,
                                           .memory = memory,
                                           .serving_cb = create_keys,
-                                          .key_refused_cb = agent_creation_note_refused,
-                                          .ctx = &a.creation };
+                                          .key_refused_cb = note_refused,
+                                          .key_note_cb = note_key,
+                                          .ctx = &a };
+    a.app = (struct agent_app){ .upstream = &a.upstream, .decided_cb = tell_parent };
     a.creation = (struct agent_creation){ .upstream = &a.upstream, .complete_cb = tell_parent };
     a.fetch = (struct agent_fetch){ .upstream = &a.upstream,
                                     .secrets = secrets,

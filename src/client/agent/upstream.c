@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "libnovakms/connect.h"
 
 /* Interval after a successful probe. Short enough that calls never wait for the member list or a
  * connection. */
@@ -27,13 +28,23 @@ static void on_odyn_failed(const char *why) {
     LOG_LIMITED(WARN, "agent.sign", "%s", why);
 }
 
-static RC open_client(struct agent_upstream *u, struct status *why) {
+static enum novakms_code connect_client(struct agent_upstream *u, struct status *why) {
     const struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
     const char *odyn_url = u->options->odyn_url;
-    enum novakms_code code =
-        odyn_url != NULL ? novakms_open_odyn(u->timer.loop, &cfg, odyn_url, &u->client, why->text)
-                         : novakms_open_on(u->timer.loop, &cfg, &u->client, why->text);
-    ENSURE(code == NOVAKMS_OK, UNAVAILABLE);
+    if (u->options->app != NULL) {
+        const struct client_app_cfg app = { &cfg, odyn_url, u->timer.loop };
+        const struct keeper_cfg keeper = { .guard = { u->options->app, u->memory->seen },
+                                           .ctx = u->ctx,
+                                           .note_cb = u->key_note_cb };
+        return client_app_open(&app, &keeper, &u->client, why->text);
+    }
+    return odyn_url != NULL
+               ? novakms_open_odyn(u->timer.loop, &cfg, odyn_url, &u->client, why->text)
+               : novakms_open_on(u->timer.loop, &cfg, &u->client, why->text);
+}
+
+static RC open_client(struct agent_upstream *u, struct status *why) {
+    ENSURE(connect_client(u, why) == NOVAKMS_OK, UNAVAILABLE);
     cli_where_apply(&u->options->where, u->client);
     if (u->options->where.attestation_root != NULL) {
         LOG(WARN, "agent.attestation", "--attestation-root is set: this is only for tests");
@@ -237,8 +248,9 @@ static void on_result(void *data, struct novakms_result *result) {
 static RC forward(struct agent_upstream *u, const struct agent_ask *ask, struct agent_call **out) {
     ENSURE(u->client != NULL, UNAVAILABLE);
     ENSURE(!is_bound_to_app(u) || atomic_load(&u->memory->app_id) != 0, UNAVAILABLE);
-    /* A document is useful only to the party that has the TLS connection to its node. */
+    /* These proofs are useful only to the party that has the TLS connection to the node. */
     ENSURE(strcmp(ask->raw.method, "GetAttestation") != 0, NOT_FOUND);
+    ENSURE(strcmp(ask->raw.method, "ProveSigner") != 0, NOT_FOUND);
     ENSURE(u->call_count < AGENT_CALL_COUNT_MAX, QUOTA);
     ENSURE(ask->held_bytes <= AGENT_HELD_BYTES_MAX - u->held_bytes, QUOTA);
     struct agent_call *call = malloc(sizeof(*call));

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "agent/options.h"
+#include "libnovakms/keeper.h"
 #include "libnovakms/raw.h"
 #include "rpc/server.h"
 
@@ -37,10 +38,14 @@ struct agent_memory {
     atomic_uint_least64_t app_id; /* From the last probe. 0: unknown, or no longer confirmed. */
     atomic_uint_least64_t first_app_id;         /* The first that was accepted, or 0. */
     struct agent_pin pins[AGENT_KEY_COUNT_MAX]; /* In the order of --key. */
-    atomic_bool has_keys; /* A node has accepted the instance, and all keys of --key exist. */
+    struct guard_seen seen[APP_KEY_COUNT_MAX];  /* Only the agent process uses it. */
+    atomic_bool
+        has_keys; /* A node has accepted the instance, and all keys of --key or --app exist. */
+    atomic_bool
+        has_conflict; /* A key of --app exists as another key, so the application must not start. */
 };
 
-/* Embed it in its owner, which sets the first five fields (they must outlive it) and zeroes the
+/* Embed it in its owner, which sets the fields up to ctx (they must outlive it) and zeroes the
  * rest. */
 struct agent_upstream {
     const struct agent_options *options;
@@ -48,6 +53,7 @@ struct agent_upstream {
     void (*serving_cb)(void *ctx); /* Called whenever keys become available. */
     /* Called with each request that fails with NOT_FOUND or FAILED_PRECONDITION, which it borrows. */
     void (*key_refused_cb)(void *ctx, const struct client_raw *raw);
+    void (*key_note_cb)(void *ctx, const struct keeper_note *note); /* With --app. */
     void *ctx;
 
     struct novakms *client; /* NULL until it could be opened. */

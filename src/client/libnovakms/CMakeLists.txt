@@ -1,6 +1,7 @@
 nova_module(libnovakms
-  SOURCES call.c children.c client.c defaults.c dev.c idempotency.c identity.c key_ops.c members.c ops.c policy.c
-          proxy.c raw.c result.c screen.c servers.c statement.c trust.c
+  SOURCES app_file.c app_key.c call.c children.c client.c connect.c defaults.c dev.c guard.c idempotency.c identity.c
+          keeper.c key_ops.c members.c ops.c order.c pin.c policy.c proxy.c raw.c result.c screen.c servers.c
+          statement.c trust.c users.c
   MODULES base crypto attestation formats odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
@@ -16,14 +17,16 @@ set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
 list(JOIN names ";\n    " names)
 # These requests have two layouts, and so two symbol versions (stubs_former.h).
-foreach(request derive rotate_key)
+foreach(request derive rotate_key encrypt rewrap generate_data_key batch_cipher)
   set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
   list(TRANSFORM grown PREPEND novakms__v1__${request}_request__)
   list(JOIN grown ";\n    " grown_${request})
 endforeach()
 file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
   "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown_derive@;\n} NOVAKMS_0;
-NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;\n")
+NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;
+NOVAKMS_3 {\n    @grown_encrypt@;\n    @grown_rewrap@;\n    @grown_generate_data_key@;\n    @grown_batch_cipher@;
+} NOVAKMS_2;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.
@@ -36,7 +39,7 @@ target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
 
 add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>
-  stubs_0_1.c stubs_0_2.c)
+  stubs_0_1.c stubs_0_2.c stubs_0_3.c)
 target_link_libraries(novakms PRIVATE libnovakms nova_warnings)
 target_link_options(novakms PRIVATE -Wl,--version-script=${map})
 if(NOVA_SANITIZE STREQUAL "")
@@ -78,7 +81,7 @@ configure_file(novakms.pc.in novakms.pc @ONLY)
 
 install(TARGETS novakms LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
 install(FILES ${archive} DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
-install(FILES novakms.h novakms_children.h novakms_generations.h novakms_keys.h novakms_usage.h
+install(FILES novakms.h novakms_app.h novakms_children.h novakms_generations.h novakms_keys.h novakms_usage.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT sdk)
 install(FILES ${gen}/frame.pb-c.h ${gen}/keys.pb-c.h ${gen}/kms.pb-c.h ${gen}/node.pb-c.h ${gen}/reasons.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/novakms/v1 COMPONENT sdk)

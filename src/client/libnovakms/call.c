@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs a call from start to result: picks servers, retries, tracks timestamps and waits for the
- * member list. */
+/* Runs a call from start to result: picks servers, retries, and waits for the member list or the
+ * hooks. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -78,76 +78,11 @@ static void tell_later(struct client_call *call, const struct status *why) {
     ASSERT(error == 0); /* Fails only for a closing handle. */
 }
 
-/* ---- Stamps ---- */
-
-static void raise_to(struct novakms_stamp *to, const struct novakms_stamp *stamp) {
-    if (client_stamp_compare(stamp, to) > 0) {
-        *to = *stamp;
-    }
-}
-
-/* Records the highest timestamp of a response. */
-static void note_stamp(const struct client_call *call, const struct novakms_stamp *stamp) {
-    raise_to(&call->client->seen, stamp);
-    if (!call->is_read) {
-        raise_to(&call->client->wrote, stamp);
-    }
-}
-
-static void forget(struct novakms_stamp *stamp, const struct client_shown *shown) {
-    if (client_stamp_compare(stamp, &shown->stamp) == 0) {
-        *stamp = (struct novakms_stamp){ 0 };
-    }
-}
-
-/* The writes that the request named may be lost with their node, so later calls must not wait for
- * them. */
-static void forget_shown(const struct client_call *call) {
-    forget(&call->client->seen, &call->seen);
-    forget(&call->client->wrote, &call->wrote);
-}
-
-static Novakms__V1__Stamp **stamp_field(const struct client_call *call, size_t offset) {
-    return (Novakms__V1__Stamp **)(void *)((char *)call->request + offset);
-}
-
-/* Returns true to send `given`. A malformed timestamp is sent too, so that the node reports the
- * error. */
-static bool goes_before(const Novakms__V1__Stamp *given, const struct novakms_stamp *own) {
-    if (given->writer.len != NOVAKMS_WRITER_BYTES) {
-        return given->hlc != 0;
-    }
-    struct novakms_stamp stamp = { .hlc = given->hlc };
-    memcpy(stamp.writer, given->writer.data, NOVAKMS_WRITER_BYTES);
-    return client_stamp_compare(&stamp, own) > 0;
-}
-
-static void show(struct client_call *call, size_t offset, struct client_shown *shown,
-                 const struct novakms_stamp *stamp) {
-    Novakms__V1__Stamp **field = stamp_field(call, offset);
-    if (shown->given != NULL && goes_before(shown->given, stamp)) {
-        shown->stamp = (struct novakms_stamp){ 0 };
-        *field = shown->given;
-        return;
-    }
-    shown->stamp = *stamp;
-    novakms__v1__stamp__init(&shown->message);
-    shown->message.hlc = stamp->hlc;
-    shown->message.writer = (ProtobufCBinaryData){ NOVAKMS_WRITER_BYTES, shown->stamp.writer };
-    *field = stamp->hlc == 0 ? NULL : &shown->message;
-}
-
-static void show_stamps(struct client_call *call) {
-    if (call->op.seen_offset != 0) {
-        show(call, call->op.seen_offset, &call->seen, &call->client->seen);
-        show(call, call->op.wrote_offset, &call->wrote, &call->client->wrote);
-    }
-}
-
 /* ---- Attempts ---- */
 
 static RC attempt(struct client_call *call, struct status *why);
 static void wait_for_list(struct client_call *call);
+static void admit(struct client_call *call);
 
 /* There is no memory for the response. A write still reports its effect. */
 static void cut_answer(const struct client_call *call, struct novakms_result *result,
@@ -170,14 +105,20 @@ static struct novakms_result *read_answer(struct client_call *call,
     struct novakms_stamp highest = { 0 };
     r->answer = message;
     bool ok = call->op.read(r, message, &highest);
-    if (result->may_miss) {
-        forget_shown(call);
-    }
-    note_stamp(call, &highest);
+    client_order_note(call, &highest, result->may_miss);
     if (!ok) {
         cut_answer(call, result, &highest);
     }
     return result;
+}
+
+static struct novakms_result *read_checked(struct client_call *call,
+                                           const ProtobufCMessage *message) {
+    UNFILLED struct status why;
+    /* The channel has unpacked the response for this call alone. */
+    const struct rc rc =
+        call->client->hooks->check(call, (ProtobufCMessage *)(uintptr_t)message, &why);
+    return rc.err == E_OK ? read_answer(call, message) : failed_result(call, &why);
 }
 
 /* A node's response can leave the outcome open too. An error with a timestamp means that the write
@@ -192,15 +133,12 @@ static bool is_maybe_executed(const struct rpc_outcome *outcome) {
 static struct novakms_result *read_failure(struct client_call *call,
                                            const struct rpc_outcome *outcome) {
     struct novakms_result *result = failed_result(call, &outcome->status);
-    if (outcome->may_miss) {
-        forget_shown(call);
-    }
     struct novakms_stamp stamp = { 0 };
     if (outcome->has_stamp) {
         stamp.hlc = outcome->stamp.hlc;
         memcpy(stamp.writer, outcome->stamp.writer, sizeof(stamp.writer));
-        note_stamp(call, &stamp);
     }
+    client_order_note(call, &stamp, outcome->may_miss);
     if (outcome->has_version) {
         result->version.hlc = outcome->version.hlc;
         memcpy(result->version.writer, outcome->version.writer, sizeof(result->version.writer));
@@ -343,6 +281,9 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
         }
     } else if (should_read_list(call, next)) {
         wait_for_list(call);
+    } else if (call->is_hooked && outcome->executed == RPC_ANSWERED && has_time(call) &&
+               call->client->hooks->retries(call, &failure.status)) {
+        admit(call);
     } else {
         tell(call, last_failure(call, &failure));
     }
@@ -386,10 +327,10 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
         return;
     }
     choose_preferred(call, outcome);
-    if (message != NULL) {
-        tell(call, read_answer(call, message));
-    } else {
+    if (message == NULL) {
         on_failure(call, outcome);
+    } else {
+        tell(call, call->is_hooked ? read_checked(call, message) : read_answer(call, message));
     }
 }
 
@@ -416,7 +357,7 @@ static RC attempt(struct client_call *call, struct status *why) {
     call->has_share = wait_ms < left_ms;
     call->tried_mask |= 1u << call->server_idx;
     call->attempt_count++;
-    show_stamps(call);
+    client_order_show(call);
     const bool may_repeat = call->is_read || call->is_idempotent;
     rpc_channel_set_timeout(channel, may_repeat ? try_ms : (uint32_t)left_ms);
     rpc_channel_set_wait(channel, wait_ms);
@@ -432,7 +373,7 @@ static RC attempt(struct client_call *call, struct status *why) {
     return OK;
 }
 
-/* ---- Waiting for the member list ---- */
+/* ---- Waiting for the member list, or for the hooks ---- */
 
 /* Makes a call's first attempt, or its first with a new list. */
 static RC try_first(struct client_call *call, struct status *why) {
@@ -454,7 +395,7 @@ static void on_wait_over(uv_timer_t *timer);
 static void arm_wait(struct novakms *client) {
     uint64_t at_ms = UINT64_MAX;
     for (const struct client_call *call = client->calls; call != NULL; call = call->next) {
-        if (call->is_waiting && call->deadline_at_ms < at_ms) {
+        if (call->wait != CLIENT_WAITS_NOT && call->deadline_at_ms < at_ms) {
             at_ms = call->deadline_at_ms;
         }
     }
@@ -469,7 +410,7 @@ static void arm_wait(struct novakms *client) {
 }
 
 static void end_waiting(struct client_call *call, const struct status *why) {
-    call->is_waiting = false;
+    call->wait = CLIENT_WAITS_NOT;
     tell_later(call, why);
 }
 
@@ -477,11 +418,13 @@ static void on_wait_over(uv_timer_t *timer) {
     struct novakms *client = timer->data;
     uint64_t now_ms = clock_mono_ms();
     for (struct client_call *call = client->calls; call != NULL; call = call->next) {
-        if (call->is_waiting && now_ms >= call->deadline_at_ms) {
+        if (call->wait != CLIENT_WAITS_NOT && now_ms >= call->deadline_at_ms) {
             struct status why;
-            status_set(&why, STATUS_DEADLINE_EXCEEDED,
-                       "the registry was not read before the call's deadline, so no server could "
-                       "be verified");
+            status_set(&why, STATUS_DEADLINE_EXCEEDED, "%s",
+                       call->wait == CLIENT_WAITS_FOR_HOOKS
+                           ? "no node returned the key's record before the call's deadline"
+                           : "the registry was not read before the call's deadline, so no server "
+                             "could be verified");
             end_waiting(call, &why);
         }
     }
@@ -489,7 +432,7 @@ static void on_wait_over(uv_timer_t *timer) {
 }
 
 static void wait_for_list(struct client_call *call) {
-    call->is_waiting = true;
+    call->wait = CLIENT_WAITS_FOR_LIST;
     arm_wait(call->client);
     client_members_read(&call->client->members); /* For a file, this resumes the call. */
 }
@@ -497,7 +440,7 @@ static void wait_for_list(struct client_call *call) {
 static void resume(struct client_call *call) {
     struct novakms *client = call->client;
     struct status why = { 0 };
-    call->is_waiting = false;
+    call->wait = CLIENT_WAITS_NOT;
     struct rc rc = client_members_are_usable(&client->members)
                        ? try_first(call, &why)
                        : client_members_explain(&client->members, &why);
@@ -508,7 +451,7 @@ static void resume(struct client_call *call) {
 
 static struct client_call *find_waiting(struct novakms *client, uint64_t last_id) {
     struct client_call *call = client->calls;
-    while (call != NULL && (!call->is_waiting || call->id > last_id)) {
+    while (call != NULL && (call->wait != CLIENT_WAITS_FOR_LIST || call->id > last_id)) {
         call = call->next;
     }
     return call;
@@ -531,7 +474,7 @@ static void cancel_waiting(struct client_call *call) {
 
 void client_cancel_waiting(struct novakms *client) {
     for (struct client_call *call = client->calls; call != NULL; call = call->next) {
-        if (call->is_waiting) {
+        if (call->wait != CLIENT_WAITS_NOT) {
             cancel_waiting(call);
         }
     }
@@ -558,11 +501,51 @@ static RC try_when_listed(struct client_call *call, struct status *why) {
     return client_members_explain(&client->members, why);
 }
 
+static void on_hooks_due(uv_timer_t *timer) {
+    struct novakms *client = timer->data;
+    client->hooks->work(client);
+}
+
+void client_wake_hooks(struct novakms *client) {
+    if (!client->is_closing) {
+        (void)uv_timer_start(&client->hooks_timer, on_hooks_due, 0, 0);
+    }
+}
+
+/* Begins the attempts, unless the hooks delay or refuse the call. The call may be gone afterwards. */
+static void admit(struct client_call *call) {
+    struct status why = { 0 };
+    call->attempt_count = 0;
+    call->has_response = false;
+    call->said.code = STATUS_OK;
+    struct rc rc = call->is_hooked ? call->client->hooks->admit(call, &why) : OK;
+    if (rc.err == E_AGAIN) {
+        call->wait = CLIENT_WAITS_FOR_HOOKS;
+        arm_wait(call->client);
+        client_wake_hooks(call->client);
+        return;
+    }
+    rc = rc.err == E_OK ? try_when_listed(call, &why) : rc;
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        tell_later(call, &why);
+    }
+}
+
+void client_call_release(struct client_call *call, const struct status *failure) {
+    call->wait = CLIENT_WAITS_NOT;
+    if (failure != NULL) {
+        tell_later(call, failure);
+    } else {
+        admit(call);
+    }
+}
+
 /* ---- Starting, cancelling, waiting ---- */
 
-/* Checks the arguments and makes the first try. */
-static RC begin(struct client_call *call, const void *args, struct status *why) {
-    struct novakms *client = call->client;
+/* Checks the arguments and builds the request. */
+static RC prepare(struct client_call *call, const void *args, struct status *why) {
+    const struct novakms *client = call->client;
     if (call->op.needs_identity && !client->identity.exists) {
         status_set(why, STATUS_UNAUTHENTICATED, "%s needs an identity, and the client has none",
                    call->op.method);
@@ -585,7 +568,7 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
     const enum client_idempotency level = client_idempotency_of(call->op.service, call->op.method);
     call->is_read = level == CLIENT_NO_SIDE_EFFECTS;
     call->is_idempotent = level == CLIENT_IDEMPOTENT || client_key_is_idempotent(call->request);
-    return try_when_listed(call, why);
+    return OK;
 }
 
 /* Returns NULL if memory is exhausted or the client is closing. */
@@ -594,7 +577,9 @@ static struct client_call *add_call(struct novakms *client, const struct client_
     if (client->is_closing) {
         return NULL;
     }
-    struct client_call *call = calloc(1, sizeof(*call));
+    const bool is_hooked = client->hooks != NULL && client->hooks->service == op->service;
+    struct client_call *call =
+        calloc(1, sizeof(*call) + (is_hooked ? client->hooks->call_bytes : 0));
     struct client_result *result = client_result_make();
     if (call == NULL || result == NULL) {
         free(call);
@@ -602,6 +587,7 @@ static struct client_call *add_call(struct novakms *client, const struct client_
         return NULL;
     }
     call->result = result;
+    call->is_hooked = is_hooked;
     uv_update_time(client->loop);
     arena_init(&call->arena, CLIENT_REQUEST_BYTES_MAX);
     call->id = ++client->last_id;
@@ -618,8 +604,10 @@ static struct client_call *add_call(struct novakms *client, const struct client_
 
 /* The call may be gone after it. */
 static void launch(struct client_call *call, const void *args) {
-    struct status why = { 0 };
-    if (begin(call, args, &why).err != E_OK) {
+    UNFILLED struct status why;
+    if (prepare(call, args, &why).err == E_OK) {
+        admit(call);
+    } else {
         tell_later(call, &why);
     }
 }
@@ -647,10 +635,8 @@ RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t
     struct client_call *call = add_call(client, &op, raw->timeout_ms, data, result_cb);
     ENSURE(call != NULL, NOMEM);
     call->request = (ProtobufCMessage *)(uintptr_t)raw->request;
-    if (op.seen_offset != 0) {
-        call->seen.given = *stamp_field(call, op.seen_offset);
-        call->wrote.given = *stamp_field(call, op.wrote_offset);
-    }
+    call->is_hooked = call->is_hooked && !raw->skips_hooks;
+    client_order_keep_given(call);
     *id = call->id;
     launch(call, NULL);
     return OK;
@@ -659,7 +645,7 @@ RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t
 void novakms_cancel(struct novakms *client, uint64_t id) {
     struct client_call *call = NULL;
     DL_SEARCH_SCALAR(client->calls, call, id, id);
-    if (call != NULL && call->is_waiting) {
+    if (call != NULL && call->wait != CLIENT_WAITS_NOT) {
         cancel_waiting(call);
     } else if (call != NULL && call->channel_call_id != 0) {
         call->is_cancelled = true;

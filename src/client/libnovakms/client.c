@@ -193,6 +193,9 @@ static RC fill(struct novakms *client, const struct novakms_cfg *cfg, const char
 }
 
 static void free_client(struct novakms *client) {
+    if (client->hooks != NULL) {
+        client->hooks->close(client);
+    }
     client_members_close(&client->members);
     identity_credential_close(&client->credential);
     tls_config_close(&client->tls);
@@ -222,16 +225,13 @@ static RC make(struct novakms **out, struct uv_loop_s *loop) {
         free_client(client);
         return rc;
     }
-    int error = uv_timer_init(client->loop, &client->ready_timer);
-    ASSERT(error == 0); /* Cannot fail: it only fills the struct. */
-    error = uv_timer_init(client->loop, &client->poll_timer);
-    ASSERT(error == 0);
-    error = uv_timer_init(client->loop, &client->wait_timer);
-    ASSERT(error == 0);
-    client->ready_timer.data = client;
-    client->poll_timer.data = client;
-    client->wait_timer.data = client;
-    client->handle_count = 3;
+    uv_timer_t *const timers[] = { &client->ready_timer, &client->poll_timer, &client->wait_timer,
+                                   &client->hooks_timer };
+    for (; client->handle_count < sizeof(timers) / sizeof(timers[0]); client->handle_count++) {
+        const int error = uv_timer_init(client->loop, timers[client->handle_count]);
+        ASSERT(error == 0); /* Cannot fail: it only fills the struct. */
+        timers[client->handle_count]->data = client;
+    }
     client->hold_count = 1;
     *out = client;
     return OK;
@@ -307,6 +307,7 @@ static void on_io_closed(void *ctx) {
     uv_close((uv_handle_t *)&client->ready_timer, on_handle_closed);
     uv_close((uv_handle_t *)&client->poll_timer, on_handle_closed);
     uv_close((uv_handle_t *)&client->wait_timer, on_handle_closed);
+    uv_close((uv_handle_t *)&client->hooks_timer, on_handle_closed);
 }
 
 /* One turn after the last channel is gone, as net_io_close asks. */
@@ -331,6 +332,7 @@ static void close_client(struct novakms *client, void *data, novakms_close_cb cl
     client_tell_ready(client);
     (void)uv_timer_stop(&client->ready_timer);
     (void)uv_timer_stop(&client->wait_timer);
+    (void)uv_timer_stop(&client->hooks_timer);
     if (client->members.is_reading) {
         client->hold_count++;
         client_members_stop(&client->members);
@@ -419,8 +421,8 @@ novakms_channel_service(struct novakms *client,
                         const struct ProtobufCServiceDescriptor *descriptor) {
     struct status why = { 0 };
     client_dev_follow(client);
-    /* Discovered servers change, and only the library's own calls refresh the member list. */
-    if (client->finds_servers || client->members.is_chain ||
+    /* Discovered servers change, and only the library's own calls refresh the member list or pass the hooks. */
+    if (client->finds_servers || client->members.is_chain || client->hooks != NULL ||
         client_refresh(client, &why).err != E_OK) {
         return NULL;
     }

@@ -210,6 +210,8 @@ struct client_shown {
     Novakms__V1__Stamp *given; /* A forwarded request's own timestamp, or NULL. */
 };
 
+enum client_wait_cause { CLIENT_WAITS_NOT, CLIENT_WAITS_FOR_LIST, CLIENT_WAITS_FOR_HOOKS };
+
 struct client_call {
     struct client_call *prev;
     struct client_call *next;
@@ -221,7 +223,8 @@ struct client_call {
     struct client_shown seen; /* The timestamps sent in the last attempt. */
     struct client_shown wrote;
     uint64_t deadline_at_ms;
-    bool is_waiting; /* For the member list. */
+    enum client_wait_cause wait;
+    bool is_hooked;
     bool is_cancelled;
     bool is_read;        /* Has no effect, so it is always safe to retry. */
     bool is_idempotent;  /* A write that is retried even after an unknown outcome. */
@@ -247,6 +250,22 @@ struct client_call {
     struct client_result *result;
     void *data;
     novakms_result_cb result_cb;
+    max_align_t hooked[]; /* If is_hooked: client_hooks.call_bytes for the hooks, initially zero. */
+};
+
+/* Lets a layer above the calls (keeper.h) rewrite, delay and check those of one service. */
+struct client_hooks {
+    const ProtobufCServiceDescriptor *service;
+    size_t call_bytes;
+    /* Before the first attempt. May replace call->request. AGAIN: the call waits for client_call_release, and
+     * `work` is scheduled. */
+    RC (*admit)(struct client_call *call, struct status *why);
+    /* May change the response, or turn it into an error. */
+    RC (*check)(struct client_call *call, ProtobufCMessage *response, struct status *why);
+    /* Returns true if a node's final error is to be dropped, and the call admitted again. */
+    bool (*retries)(struct client_call *call, const struct status *error);
+    void (*work)(struct novakms *client);  /* From the loop, after client_wake_hooks. */
+    void (*close)(struct novakms *client); /* Just before the client is freed. */
 };
 
 struct client_server {
@@ -277,7 +296,9 @@ struct novakms {
     uint32_t head_start_ms; /* CLIENT_HEAD_START_MS, except in tests. */
     uint32_t keepalive_ms;
     uint32_t default_kdf; /* Wire values (defaults.c). */
+    uint32_t default_generation;
     uint32_t default_durability;
+    struct client_hooks *hooks; /* NULL: none. */
     struct identity_credential *credential;
     struct tls_config *tls;
     uint64_t refresh_at_ms; /* Earliest next renewal attempt. */
@@ -302,7 +323,8 @@ struct novakms {
 
     uv_timer_t ready_timer; /* Delivers results known at the start of a call. */
     uv_timer_t poll_timer;  /* Ends novakms_poll. */
-    uv_timer_t wait_timer;  /* Ends calls that wait for the member list. */
+    uv_timer_t wait_timer;  /* Ends calls that wait. */
+    uv_timer_t hooks_timer;
     bool is_poll_over;
     unsigned handle_count;
     void *close_data;
@@ -333,10 +355,25 @@ enum novakms_code client_wait(struct novakms *client, const struct client_op *op
 void client_tell_ready(struct novakms *client);
 /* Resumes the calls that were waiting for the member list. */
 void client_resume(struct novakms *client);
-/* Gives the calls that wait for the member list a ready result of CANCELLED. */
+/* Admits a call that waits for the hooks again, or ends it with `failure` unless that is NULL. */
+void client_call_release(struct client_call *call, const struct status *failure);
+/* Schedules the hooks' `work`. */
+void client_wake_hooks(struct novakms *client);
+/* Gives the calls that wait a ready result of CANCELLED. */
 void client_cancel_waiting(struct novakms *client);
 /* Decrements hold_count, and closes io at zero. */
 void client_release(struct novakms *client);
+
+/* ---- The order of its calls (order.c) ---- */
+
+/* Points the request's `seen` and `wrote` at the client's timestamps, or leaves them if they are later. */
+void client_order_show(struct client_call *call);
+/* Keeps a forwarded request's own timestamps for client_order_show. */
+void client_order_keep_given(struct client_call *call);
+/* Records the highest timestamp of a response. With may_miss, the writes that the request named may be lost with
+ * their node, so later calls do not wait for them. */
+void client_order_note(const struct client_call *call, const struct novakms_stamp *stamp,
+                       bool may_miss);
 
 /* ---- Its servers (servers.c) ---- */
 

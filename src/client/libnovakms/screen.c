@@ -104,8 +104,8 @@ static void remember(struct client_screen *screen, const struct wallet *wallet,
 
 /* ---- The exchange ---- */
 
-static RC begin(void *ctx, const struct wallet *wallet, struct writer *next, struct status *why) {
-    struct client_screen *screen = ctx;
+static RC ask_document(struct client_screen *screen, const struct wallet *wallet,
+                       struct writer *next, struct status *why) {
     const struct client_verdict *verdict = find(screen, wallet);
     if (screen->judge.judge_cb == NULL || (verdict != NULL && verdict->failure_count == 0)) {
         return OK;
@@ -166,10 +166,9 @@ static RC ask_judge(const struct client_judge *judge, const struct rpc_screening
     return judge->judge_cb(judge->ctx, &evidence, why);
 }
 
-static RC on_response(void *ctx, const struct rpc_screening *got, struct writer *next,
-                      struct status *why) {
-    struct client_screen *screen = ctx;
-    (void)next; /* A request without a nonce is empty. */
+/* AGAIN: ask again without a nonce, which is an empty request. */
+static RC take_document(struct client_screen *screen, const struct rpc_screening *got,
+                        struct status *why) {
     if (screen->judge.judge_cb == NULL) {
         return OK;
     }
@@ -188,9 +187,28 @@ static RC on_response(void *ctx, const struct rpc_screening *got, struct writer 
     return ERR(DENIED);
 }
 
-const struct rpc_screen client_screen_ops = { .method = "novakms.v1.NodeService/GetAttestation",
-                                              .begin = begin,
-                                              .judge = on_response };
+/* Continues after the attestation's step has returned rc. */
+static RC go_on(const struct client_screen *screen, struct rc rc, struct rpc_screen_request *next) {
+    if (rc.err == E_OK) {
+        return client_pin_ask(&screen->pin, next);
+    }
+    next->method = "novakms.v1.NodeService/GetAttestation";
+    return rc;
+}
+
+static RC begin(void *ctx, const struct wallet *wallet, struct rpc_screen_request *next,
+                struct status *why) {
+    return go_on(ctx, ask_document(ctx, wallet, &next->packed, why), next);
+}
+
+static RC on_response(void *ctx, const struct rpc_screening *got, struct rpc_screen_request *next,
+                      struct status *why) {
+    struct client_screen *screen = ctx;
+    return got->method == client_pin_method ? client_pin_judge(&screen->pin, got, why)
+                                            : go_on(screen, take_document(screen, got, why), next);
+}
+
+const struct rpc_screen client_screen_ops = { .begin = begin, .judge = on_response };
 
 void client_set_judge(struct novakms *client, const struct client_judge *judge) {
     client->screen.judge = *judge;

@@ -9,6 +9,7 @@
 
 #include "attestation/attestation.h"
 #include "libnovakms/novakms.h"
+#include "libnovakms/pin.h"
 
 #define CLIENT_MEASUREMENT_COUNT_MAX 32u
 /* These complete "must be ...". */
@@ -68,6 +69,7 @@ struct client_verdict {
 
 /* Embed it in its owner. A zeroed struct screens nobody. */
 struct client_screen {
+    struct client_pin pin; /* Checked after the judge, on every connection. */
     struct client_judge judge;
     struct client_measurements accepted; /* With root: for novakms_require_measurements. */
     uint8_t root[ATTESTATION_ROOT_BYTES];

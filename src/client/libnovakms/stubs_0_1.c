@@ -16,26 +16,10 @@ struct derive_request_0 {
 
 STUBS_FORMER(derive_request, .length = 0)
 
-static const ProtobufCFieldDescriptor fields[] = {
+static const ProtobufCFieldDescriptor derive_request_fields[] = {
     { STUBS_FIELD(derive_request, path, 1, BYTES) },
     { STUBS_FIELD(derive_request, context, 2, BYTES) },
     { STUBS_FIELD(derive_request, length, 3, UINT32) },
     { STUBS_FIELD(derive_request, kdf, 4, ENUM), .descriptor = &novakms__v1__kdf__descriptor },
 };
-static const unsigned fields_by_name[] = { 1, 3, 2, 0 };
-static const ProtobufCIntRange field_ranges[] = { { 1, 0 }, { 0, 4 } };
-
-const ProtobufCMessageDescriptor derive_request_0_descriptor = {
-    .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-    .name = "novakms.v1.DeriveRequest",
-    .short_name = "DeriveRequest",
-    .c_name = "Novakms__V1__DeriveRequest",
-    .package_name = "novakms.v1",
-    .sizeof_message = sizeof(struct derive_request_0),
-    .n_fields = sizeof(fields) / sizeof(fields[0]),
-    .fields = fields,
-    .fields_sorted_by_name = fields_by_name,
-    .n_field_ranges = 1,
-    .field_ranges = field_ranges,
-    .message_init = derive_request_0_init,
-};
+STUBS_DESCRIPTOR(derive_request, "DeriveRequest", 1, 3, 2, 0);

@@ -13,26 +13,10 @@ struct rotate_key_request_0 {
 
 STUBS_FORMER(rotate_key_request, .name = protobuf_c_empty_string)
 
-static const ProtobufCFieldDescriptor fields[] = {
+static const ProtobufCFieldDescriptor rotate_key_request_fields[] = {
     { STUBS_FIELD(rotate_key_request, name, 1, STRING), .default_value = protobuf_c_empty_string },
     { STUBS_FIELD(rotate_key_request, from_version, 2, UINT32) },
     { STUBS_FIELD(rotate_key_request, generation, 3, UINT32), .flags = PROTOBUF_C_FIELD_FLAG_ONEOF,
       .quantifier_offset = offsetof(struct rotate_key_request_0, optional_generation_case) },
 };
-static const unsigned fields_by_name[] = { 1, 2, 0 };
-static const ProtobufCIntRange field_ranges[] = { { 1, 0 }, { 0, 3 } };
-
-const ProtobufCMessageDescriptor rotate_key_request_0_descriptor = {
-    .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-    .name = "novakms.v1.RotateKeyRequest",
-    .short_name = "RotateKeyRequest",
-    .c_name = "Novakms__V1__RotateKeyRequest",
-    .package_name = "novakms.v1",
-    .sizeof_message = sizeof(struct rotate_key_request_0),
-    .n_fields = sizeof(fields) / sizeof(fields[0]),
-    .fields = fields,
-    .fields_sorted_by_name = fields_by_name,
-    .n_field_ranges = 1,
-    .field_ranges = field_ranges,
-    .message_init = rotate_key_request_0_init,
-};
+STUBS_DESCRIPTOR(rotate_key_request, "RotateKeyRequest", 1, 2, 0);

@@ -46,3 +46,25 @@
 #define STUBS_FIELD(request, member, number, kind)                   \
     .name = #member, .id = (number), .label = PROTOBUF_C_LABEL_NONE, \
     .type = PROTOBUF_C_TYPE_##kind, .offset = offsetof(struct request##_0, member)
+
+#define STUBS_FIELD_COUNT(request) (sizeof(request##_fields) / sizeof(request##_fields[0]))
+/* Defines REQUEST_0_descriptor from the array REQUEST_fields, whose numbers count up from 1. The last arguments are
+ * the fields' indexes in the order of their names. */
+#define STUBS_DESCRIPTOR(request, type, ...)                                                   \
+    static const unsigned request##_by_name[] = { __VA_ARGS__ };                               \
+    static const ProtobufCIntRange request##_ranges[] = { { 1, 0 },                            \
+                                                          { 0, STUBS_FIELD_COUNT(request) } }; \
+    const ProtobufCMessageDescriptor request##_0_descriptor = {                                \
+        .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,                                         \
+        .name = "novakms.v1." type,                                                            \
+        .short_name = (type),                                                                  \
+        .c_name = "Novakms__V1__" type,                                                        \
+        .package_name = "novakms.v1",                                                          \
+        .sizeof_message = sizeof(struct request##_0),                                          \
+        .n_fields = STUBS_FIELD_COUNT(request),                                                \
+        .fields = request##_fields,                                                            \
+        .fields_sorted_by_name = request##_by_name,                                            \
+        .n_field_ranges = 1,                                                                   \
+        .field_ranges = request##_ranges,                                                      \
+        .message_init = request##_0_init,                                                      \
+    }

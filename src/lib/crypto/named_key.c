@@ -10,7 +10,6 @@
 #include "crypto/p256.h"
 #include "crypto/x25519.h"
 
-#define CIPHERTEXT_FORMAT 1
 #define CONTEXT_BYTES 10
 #define SIGNER_NAME "statement-signer"
 
@@ -103,7 +102,7 @@ void named_key_close(struct named_key *key) {
 
 static RC write_binding(const struct named_key_cipher *cipher, struct writer *out) {
     const struct named_key_id *id = cipher->id;
-    TRY(write_u8(out, CIPHERTEXT_FORMAT));
+    TRY(write_u8(out, NAMED_KEY_CIPHERTEXT_FORMAT));
     TRY(write_u32(out, id->generation));
     TRY(write_u32(out, id->version));
     TRY(write_u64(out, id->app_id));
@@ -129,18 +128,6 @@ void named_key_encrypt(const struct named_key_cipher *cipher,
     memcpy(out, aad.ptr, NAMED_KEY_HEADER_BYTES);
     memcpy(out + NAMED_KEY_HEADER_BYTES, nonce, XAES_NONCE_BYTES);
     xaes_seal(&cipher->key->secret.xaes, nonce, aad, plain, out + NAMED_KEY_BODY_OFFSET);
-}
-
-RC named_key_read_header(struct span ciphertext, struct named_key_id *id) {
-    ENSURE(ciphertext.len >= NAMED_KEY_OVERHEAD_BYTES, TRUNCATED);
-    struct reader r = { ciphertext.ptr, ciphertext.len };
-    uint8_t format = 0;
-    TRY(read_u8(&r, &format));
-    ENSURE(format == CIPHERTEXT_FORMAT, MALFORMED);
-    TRY(read_u32(&r, &id->generation));
-    TRY(read_u32(&r, &id->version));
-    ENSURE(id->version != 0, MALFORMED);
-    return OK;
 }
 
 RC named_key_decrypt(const struct named_key_cipher *cipher, struct span ciphertext, uint8_t *out) {

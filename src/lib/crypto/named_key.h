@@ -12,7 +12,7 @@
 #define NAMED_KEY_HEADER_BYTES 9u
 /* Where the encrypted plaintext starts in a ciphertext: after the header and the nonce. */
 #define NAMED_KEY_BODY_OFFSET (NAMED_KEY_HEADER_BYTES + XAES_NONCE_BYTES)
-#define NAMED_KEY_OVERHEAD_BYTES (NAMED_KEY_BODY_OFFSET + XAES_TAG_BYTES)
+_Static_assert(NAMED_KEY_OVERHEAD_BYTES == NAMED_KEY_BODY_OFFSET + XAES_TAG_BYTES, "the format");
 /* The header, the app id, and the name with its length. */
 #define NAMED_KEY_SCRATCH_BYTES (NAMED_KEY_HEADER_BYTES + 8 + 1 + CHILD_NAME_BYTES_MAX)
 #define NAMED_KEY_DIGEST_BYTES 32u
@@ -59,9 +59,6 @@ struct named_key_cipher {
 void named_key_encrypt(const struct named_key_cipher *cipher,
                        const uint8_t nonce[static XAES_NONCE_BYTES], struct span plain,
                        uint8_t *out);
-/* Sets id->generation and id->version from a ciphertext's header, which is not authenticated yet.
- * TRUNCATED if the input is shorter than any ciphertext. MALFORMED for another format, or version 0. */
-RC named_key_read_header(struct span ciphertext, struct named_key_id *id);
 /* Writes the plaintext, which is NAMED_KEY_OVERHEAD_BYTES shorter than the ciphertext. out may be
  * ciphertext.ptr + NAMED_KEY_BODY_OFFSET. Has the errors of named_key_read_header. BAD_AUTH if the
  * ciphertext was changed or is bound to anything else; out then holds no plaintext. */

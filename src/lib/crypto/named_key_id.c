@@ -44,3 +44,15 @@ RC named_key_type_parse(struct span name, enum named_key_type *out) {
 size_t named_key_public_len(enum named_key_type type) {
     return type == NAMED_KEY_SIGNER || named_key_is_type(type) ? types[type].public_len : 0;
 }
+
+RC named_key_read_header(struct span ciphertext, struct named_key_id *id) {
+    ENSURE(ciphertext.len >= NAMED_KEY_OVERHEAD_BYTES, TRUNCATED);
+    struct reader r = { ciphertext.ptr, ciphertext.len };
+    uint8_t format = 0;
+    TRY(read_u8(&r, &format));
+    ENSURE(format == NAMED_KEY_CIPHERTEXT_FORMAT, MALFORMED);
+    TRY(read_u32(&r, &id->generation));
+    TRY(read_u32(&r, &id->version));
+    ENSURE(id->version != 0, MALFORMED);
+    return OK;
+}

@@ -7,6 +7,10 @@
 
 #define NAMED_KEY_NAME_BYTES_MAX 128u
 #define NAMED_KEY_PUBLIC_BYTES_MAX 65u
+#define NAMED_KEY_VERSION_MAX 65535u
+/* A ciphertext's first byte, and how much longer it is than its plaintext. */
+#define NAMED_KEY_CIPHERTEXT_FORMAT 1
+#define NAMED_KEY_OVERHEAD_BYTES 49u
 /* For messages. */
 #define NAMED_KEY_NAME_RULE \
     "1 to 128 characters from A-Z a-z 0-9 . _ - / that start with a letter, a digit or _"
@@ -40,3 +44,6 @@ const char *named_key_type_name(enum named_key_type type);
 RC named_key_type_parse(struct span name, enum named_key_type *out);
 /* Returns the length of the type's public keys in bytes, or 0 if it has none. */
 size_t named_key_public_len(enum named_key_type type);
+/* Sets id->generation and id->version from a ciphertext's header, which is not authenticated yet.
+ * TRUNCATED if the input is shorter than any ciphertext. MALFORMED for another format, or version 0. */
+RC named_key_read_header(struct span ciphertext, struct named_key_id *id);

@@ -139,6 +139,25 @@ static struct word hash_of(struct span bytes) {
     return word;
 }
 
+static void write_digest(struct span domain, struct span message, uint8_t *out) {
+    const struct word hashes[] = { hash_of(domain), hash_of(message) };
+    const struct span parts[] = { SPAN_LIT("\x19\x01"),
+                                  { (const uint8_t *)hashes, sizeof(hashes) } };
+    keccak256_parts(parts, 2, out);
+}
+
+#define WORDS(array) ((struct span){ (const uint8_t *)(array), sizeof(array) })
+
+void public_key_proof_digest(struct span spki, uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
+    const struct word domain[] = {
+        hash_of(SPAN_LIT("EIP712Domain(string name,string version)")),
+        hash_of(SPAN_LIT("Nova KMS")),
+        hash_of(SPAN_LIT("1")),
+    };
+    const struct word message[] = { hash_of(SPAN_LIT("TlsKey(bytes publicKey)")), hash_of(spki) };
+    write_digest(WORDS(domain), WORDS(message), out);
+}
+
 void public_key_digest(const struct public_key_statement *statement,
                        uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
     const struct word domain[] = {
@@ -159,13 +178,7 @@ void public_key_digest(const struct public_key_statement *statement,
         word_of_number(statement->version),
         hash_of(public_key_of(statement)),
     };
-    const struct word hashes[] = {
-        hash_of((struct span){ (const uint8_t *)domain, sizeof(domain) }),
-        hash_of((struct span){ (const uint8_t *)message, sizeof(message) })
-    };
-    const struct span parts[] = { SPAN_LIT("\x19\x01"),
-                                  { (const uint8_t *)hashes, sizeof(hashes) } };
-    keccak256_parts(parts, 2, out);
+    write_digest(WORDS(domain), WORDS(message), out);
 }
 
 RC public_key_verify(const struct public_key_statement *statement,

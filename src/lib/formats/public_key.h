@@ -63,9 +63,14 @@ static inline struct span public_key_of(const struct public_key_statement *state
 void public_key_digest(const struct public_key_statement *statement,
                        uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]);
 
+/* Writes the EIP-712 digest with which a statement signer vouches for a node's TLS key, a SubjectPublicKeyInfo. */
+void public_key_proof_digest(struct span spki, uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]);
+
 struct named_key; /* crypto/named_key.h */
 /* Sets statement->signature with the key from named_key_derive_signer. CRYPTO. */
 RC public_key_sign(struct public_key_statement *statement, const struct named_key *signer);
+/* Signs the digest of public_key_proof_digest with such a key. CRYPTO. */
+RC public_key_prove(struct span spki, const struct named_key *signer, struct eth_signature *out);
 
 /* What a verifier knows in advance. It never takes these from the statement. */
 struct public_key_expected {

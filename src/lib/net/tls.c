@@ -363,6 +363,13 @@ const mbedtls_x509_crt *tls_peer_certificate(const struct tls *tls) {
     return mbedtls_ssl_get_peer_cert(&tls->ssl);
 }
 
+struct span tls_server_key(const struct tls *tls) {
+    const mbedtls_x509_crt *crt = tls->check != NULL
+                                      ? tls_peer_certificate(tls)
+                                      : identity_credential_crt(tls_config_credential(tls->config));
+    return (struct span){ crt->pk_raw.p, crt->pk_raw.len };
+}
+
 bool tls_peer_is_node(const struct tls *tls) {
     const mbedtls_x509_crt *crt = mbedtls_ssl_get_peer_cert(&tls->ssl);
     return crt != NULL && identity_has_binding(crt);

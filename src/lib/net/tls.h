@@ -151,6 +151,9 @@ int64_t tls_peer_left_ms(const struct tls *tls);
 bool tls_peer_has_certificate(const struct tls *tls);
 /* Returns the peer's certificate after the handshake, or NULL. Borrowed until tls_close. */
 const mbedtls_x509_crt *tls_peer_certificate(const struct tls *tls);
+/* After the handshake: returns the server's key as a SubjectPublicKeyInfo, on either side. Borrowed until
+ * tls_close. Not for a carrier. */
+struct span tls_server_key(const struct tls *tls);
 /* On a carrier, after the handshake: returns true if the peer's certificate has a wallet binding,
  * valid or not. */
 bool tls_peer_is_node(const struct tls *tls);

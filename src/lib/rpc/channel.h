@@ -45,22 +45,30 @@ struct rpc_channel; /* Opaque. */
 struct rpc_screening {
     const char *target;
     const struct wallet *wallet; /* As proven in this connection's handshake. */
+    const struct tls *tls;
+    const char *method; /* The pointer that the request had. */
     struct span request;
     struct status status; /* The server's; OK if there is a response. */
     struct span response;
 };
 
+struct rpc_screen_request {
+    const char *method; /* Its name on the wire. Static. */
+    struct writer packed;
+};
+
 /* Screening lets the channel's owner question a server before any call is sent to it. Until the server
  * has passed, its connection counts as not established; each response must arrive within
- * handshake_timeout_ms. Both callbacks return OK if the server has passed, AGAIN to send it the packed
+ * handshake_timeout_ms. Both callbacks return OK if the server has passed, AGAIN to send it the
  * request that they have written to *next, or another error to refuse it with the code and message in
  * *why. They must not call the channel. */
 struct rpc_screen {
-    const char *method; /* Its name on the wire. */
     /* Runs after each handshake. */
-    RC (*begin)(void *ctx, const struct wallet *wallet, struct writer *next, struct status *why);
+    RC (*begin)
+    (void *ctx, const struct wallet *wallet, struct rpc_screen_request *next, struct status *why);
     RC(*judge)
-    (void *ctx, const struct rpc_screening *got, struct writer *next, struct status *why);
+    (void *ctx, const struct rpc_screening *got, struct rpc_screen_request *next,
+     struct status *why);
 };
 
 struct rpc_channel_cfg {

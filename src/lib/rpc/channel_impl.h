@@ -60,6 +60,7 @@ struct channel_link {
     uint64_t checked_at_ms; /* Last check of the server's wallet. */
     uint64_t ends_at_ms;    /* Expiry of the server's binding. */
     uint64_t screen_by_ms;  /* Deadline of the outstanding screening request, or 0. */
+    const char *screen_method;
     uint8_t screen_request[RPC_SCREEN_REQUEST_BYTES_MAX];
     size_t screen_request_len;
     struct rpc_outcome screen_failure; /* Its code is OK unless the screening has failed. */

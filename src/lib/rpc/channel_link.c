@@ -197,18 +197,18 @@ static void fail_screening(struct channel_link *link, const struct rpc_outcome *
     net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
 }
 
-static RC send_screening(struct channel_link *link, struct span request) {
+static RC send_screening(struct channel_link *link, const char *method, struct span request) {
     struct rpc_channel *c = link->channel;
     uint8_t bytes[FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + RPC_SCREEN_REQUEST_BYTES_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
     novakms_v1_FrameHeader header;
     link->sequence++;
-    frame_set_request(&header, link->sequence << 8, span_str(c->cfg.screen->method),
-                      c->cfg.handshake_timeout_ms);
+    frame_set_request(&header, link->sequence << 8, span_str(method), c->cfg.handshake_timeout_ms);
     TRY(frame_write(&w, &header, request, FRAME_BYTES_MAX_UNAUTHENTICATED));
     net_conn_write(link->conn, writer_span(&w));
     memcpy(link->screen_request, request.ptr, request.len);
     link->screen_request_len = request.len;
+    link->screen_method = method;
     link->screen_by_ms = clock_mono_ms() + c->cfg.handshake_timeout_ms;
     channel_arm(c, link->screen_by_ms);
     return OK;
@@ -219,7 +219,7 @@ static void screen(struct channel_link *link, const struct rpc_screening *got) {
     const struct rpc_channel_cfg *cfg = &link->channel->cfg;
     const struct wallet *wallet = &tls_peer(net_conn_tls(link->conn))->wallet;
     uint8_t request[RPC_SCREEN_REQUEST_BYTES_MAX] = { 0 };
-    struct writer next = { request, 0, sizeof(request) };
+    struct rpc_screen_request next = { .packed = { request, 0, sizeof(request) } };
     struct rpc_outcome refusal = { .executed = RPC_NOT_EXECUTED, .is_refusal = true };
     link->screen_by_ms = 0;
     struct rc rc = got == NULL ? cfg->screen->begin(cfg->screen_ctx, wallet, &next, &refusal.status)
@@ -228,7 +228,7 @@ static void screen(struct channel_link *link, const struct rpc_screening *got) {
         open_for_calls(link);
         return;
     }
-    rc = rc.err == E_AGAIN ? send_screening(link, writer_span(&next)) : rc;
+    rc = rc.err == E_AGAIN ? send_screening(link, next.method, writer_span(&next.packed)) : rc;
     if (rc.err != E_OK) {
         status_complete(&refusal.status, rc);
         status_lead(&refusal.status, "the server at %s is refused: ", link->channel->target_text);
@@ -239,6 +239,8 @@ static void screen(struct channel_link *link, const struct rpc_screening *got) {
 static void on_screening_response(struct channel_link *link, const struct frame *frame) {
     struct rpc_screening got = { .target = link->channel->target_text,
                                  .wallet = &tls_peer(net_conn_tls(link->conn))->wallet,
+                                 .tls = net_conn_tls(link->conn),
+                                 .method = link->screen_method,
                                  .request = { link->screen_request, link->screen_request_len },
                                  .response = frame->payload };
     if (frame->header.kind.response.call_id == link->sequence << 8) {
@@ -250,8 +252,7 @@ static void on_screening_response(struct channel_link *link, const struct frame 
 uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms) {
     if (link->screen_by_ms != 0 && now_ms >= link->screen_by_ms) {
         struct rpc_outcome outcome = { .executed = RPC_NOT_EXECUTED };
-        describe_failure(&outcome, link->channel, "no response from",
-                         link->channel->cfg.screen->method);
+        describe_failure(&outcome, link->channel, "no response from", link->screen_method);
         fail_screening(link, &outcome);
     }
     return link->screen_by_ms;

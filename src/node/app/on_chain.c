@@ -65,7 +65,7 @@ static void url_cb(void *ctx, const char *url) {
 /* One worker's switch to another master secret. */
 struct change {
     struct node *node;
-    struct service_kms *kms;
+    uint32_t worker_idx;
     const uint8_t *hash;
 };
 
@@ -73,7 +73,8 @@ struct change {
 static void change_worker(void *arg) {
     const struct change *change = arg;
     struct node *node = change->node;
-    service_kms_use_secret(change->kms, change->hash);
+    authority_close_bound(node->workers[change->worker_idx].authority);
+    service_kms_use_secret(node->env.workers[change->worker_idx].kms, change->hash);
     (void)pthread_mutex_lock(&node->chain_mutex);
     node->changing_count--;
     (void)pthread_cond_signal(&node->chain_changed);
@@ -86,7 +87,7 @@ static void change_workers(struct node *node, const uint8_t *hash) {
     struct change changes[RPC_WORKER_IDX_COUNT];
     node->changing_count = node->env.worker_count;
     for (uint32_t i = 0; i < node->env.worker_count; i++) {
-        changes[i] = (struct change){ node, node->env.workers[i].kms, hash };
+        changes[i] = (struct change){ node, i, hash };
         while (!node_post_run(&node->env.post, i, change_worker, &changes[i])) {
             uv_sleep(POST_RETRY_MS); /* Out of memory for one message. */
         }

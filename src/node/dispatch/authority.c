@@ -38,11 +38,14 @@ struct session {
     struct service_caller caller; /* Must be first: rpc keeps it as the session's context. */
     struct authority *authority;
     struct rpc_session *net;
-    struct session *prev; /* In the list of parked sessions. */
+    struct session *prev; /* In the list of parked sessions, or of bound ones. */
     struct session *next;
     uint64_t parked_at_ms;
     /* The app for which it is counted as lacking an enclave key; 0: none. */
     uint64_t unproven_app_id;
+    uint64_t bound_app_id; /* 0: any. */
+    bool
+        is_bound; /* See authority_bind. Only an admitted session is, and it is never parked again. */
     bool is_parked;
     bool is_pinned;
     bool is_fresh; /* A refresh has been requested already. */
@@ -54,6 +57,7 @@ struct authority {
     struct auth_limiter *limiter;
     struct auth_limiter *peer_limiter;
     struct session *parked; /* Sessions that wait for the registry, unordered. */
+    struct session *bound;
     uv_timer_t timer;
     pthread_mutex_t stats_mutex; /* Guards stats. */
     struct auth_view_stats stats;
@@ -291,6 +295,30 @@ static void admit_cb(void *ctx, struct rpc_session *net) {
     judge(session);
 }
 
+void authority_bind(const struct rpc_call *call, uint64_t app_id) {
+    struct session *session = rpc_call_context(call);
+    session->bound_app_id = app_id;
+    if (!session->is_bound) {
+        session->is_bound = true;
+        DL_PREPEND(session->authority->bound, session);
+    }
+}
+
+static void unbind(struct authority *authority, struct session *session) {
+    if (session->is_bound) {
+        session->is_bound = false;
+        DL_DELETE(authority->bound, session);
+    }
+}
+
+void authority_close_bound(struct authority *authority) {
+    for (struct session *at = authority->bound, *next = NULL; at != NULL; at = next) {
+        next = at->next;
+        unbind(authority, at);
+        refuse(at, STATUS_UNAVAILABLE, "the node's master secret has changed");
+    }
+}
+
 static void closed_cb(void *ctx, struct rpc_session *net) {
     struct authority *authority = ctx;
     struct session *session = rpc_session_context(net);
@@ -298,6 +326,7 @@ static void closed_cb(void *ctx, struct rpc_session *net) {
         return;
     }
     unpark(session);
+    unbind(authority, session);
     if (session->is_pinned) {
         auth_view_unpin(authority->view, &session->caller.wallet, now_ms(authority));
     }
@@ -341,6 +370,14 @@ static bool check_same_app(struct session *session, const struct auth_decision *
                            bool is_recheck, struct status *why) {
     if (is_recheck && decision->app_id != session->caller.app_id) {
         status_set(why, STATUS_ABORTED, "the wallet's app changed during the call");
+        return false;
+    }
+    if (session->bound_app_id != 0 && decision->app_id != session->bound_app_id) {
+        status_set(why, STATUS_PERMISSION_DENIED,
+                   "the instance is registered under app %" PRIu64
+                   ", but its application file names app %" PRIu64,
+                   decision->app_id, session->bound_app_id);
+        why->reason = REASON_WALLET_NOT_PERMITTED;
         return false;
     }
     set_caller(session, decision);

@@ -509,6 +509,10 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
     return OK;
 }
 
+struct service_worker *service_kms_worker(struct service_kms *kms) {
+    return &kms->worker;
+}
+
 struct service_waits *service_kms_waits(struct service_kms *kms) {
     return &kms->waits;
 }

@@ -62,6 +62,8 @@ extern const struct status service_not_serving;
 /* On the loop: queues the worker's new audit events, or with ends_period all of its counts. */
 void service_kms_collect_audit(struct service_kms *kms, bool ends_period);
 
+/* Returns what the handlers work with, borrowed until close. For a DIRECT handler on the loop. */
+struct service_worker *service_kms_worker(struct service_kms *kms);
 /* Returns the worker's waiting calls, which other services on that worker share. Borrowed until stop. */
 struct service_waits *service_kms_waits(struct service_kms *kms);
 /* On the loop: calls use keys of the master secret with this hash from now on. Keys derived before

@@ -8,19 +8,9 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "base/url.h"
-#include "formats/env_file.h"
+#include "formats/env_settings.h"
 #include "novakmsctl/common/anchor.h"
 #include "novakmsctl/common/output.h"
-
-static bool read_number(struct span value, void *field) {
-    uint64_t *number = field;
-    return bytes_parse_decimal(value, UINT64_MAX, number).err == E_OK && *number != 0;
-}
-
-/* Never a path: a registry file would switch attestation off. */
-static bool read_address(struct span value, void *field) {
-    return text_read_wallet(value, field).err == E_OK && !wallet_is_zero(field);
-}
 
 static bool read_url(struct span value, void *field) {
     char *url = field;
@@ -35,69 +25,39 @@ static bool read_url(struct span value, void *field) {
 
 #define FIELD(name) offsetof(struct ctl_cluster_file, name)
 
-static const struct setting {
-    const char *name;
-    size_t field;
-    bool (*read)(struct span value, void *field);
-    const char *allowed;
-    bool is_optional;
-} settings[] = {
-    { "chain_id", FIELD(chain_id), read_number, "a positive number", false },
-    { "app_registry", FIELD(app_registry), read_address, "a contract's address", false },
-    { "kms_app_id", FIELD(kms_app_id), read_number, "a positive number", false },
-    { "kms_registry", FIELD(kms_registry), read_address, "a contract's address", false },
-    { "kms_generations", FIELD(kms_generations), read_address, "a contract's address", true },
+/* A registry is never a path, which would switch attestation off. */
+static const struct env_setting rows[] = {
+    { "chain_id", FIELD(chain_id), env_read_number, "a positive number", false },
+    { "app_registry", FIELD(app_registry), env_read_address, "a contract's address", false },
+    { "kms_app_id", FIELD(kms_app_id), env_read_number, "a positive number", false },
+    { "kms_registry", FIELD(kms_registry), env_read_address, "a contract's address", false },
+    { "kms_generations", FIELD(kms_generations), env_read_address, "a contract's address", true },
     { "rpc_url", FIELD(rpc_url), read_url, "an http or https URL of at most 1023 bytes", false },
 };
-#define SETTING_COUNT (sizeof(settings) / sizeof(settings[0]))
-
-static RC read_entry(const struct env_entry *entry, bool is_seen[static SETTING_COUNT],
-                     struct ctl_cluster_file *out, struct status *why) {
-    const struct span value = text_trim(entry->value);
-    for (size_t i = 0; i < SETTING_COUNT; i++) {
-        const struct setting *s = &settings[i];
-        if (!text_is(entry->name, s->name)) {
-            continue;
-        }
-        if (is_seen[i]) {
-            return FAIL(why, MALFORMED, "line %zu repeats %s", entry->line, s->name);
-        }
-        is_seen[i] = true;
-        if ((s->is_optional && value.len == 0) || s->read(value, (char *)out + s->field)) {
-            return OK;
-        }
-        return FAIL(why, MALFORMED, "line %zu: %s must be %s", entry->line, s->name, s->allowed);
-    }
-    return FAIL(why, MALFORMED,
-                "line %zu has an unknown name. A cluster file sets only chain_id, app_registry, "
-                "kms_app_id, kms_registry, kms_generations and rpc_url",
-                entry->line);
-}
+#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
 
 RC ctl_cluster_file_parse(struct span text, struct ctl_cluster_file *out, struct status *why) {
     static uint8_t values[CTL_CLUSTER_FILE_BYTES_MAX];
     struct env_file file = { .rest = text, .line = 1, .values = { values, 0, sizeof(values) } };
-    bool is_seen[SETTING_COUNT] = { false };
+    size_t lines[ROW_COUNT] = { 0 };
+    const struct env_settings settings = { rows, ROW_COUNT, lines, out };
     *out = (struct ctl_cluster_file){ 0 };
     ASSERT(text.len <= sizeof(values));
     for (;;) {
         struct env_entry entry;
-        const char *problem = "is malformed";
-        const struct rc rc = env_file_next(&file, &entry, &problem);
-        if (rc.err == E_NOT_FOUND) {
-            break;
-        }
+        struct rc rc = env_settings_next(&file, &entry, why);
         if (rc.err != E_OK) {
-            return FAIL(why, MALFORMED, "line %zu %s", entry.line, problem);
+            return rc.err == E_NOT_FOUND ? env_settings_require(&settings, ROW_COUNT, why) : rc;
         }
-        TRY(read_entry(&entry, is_seen, out, why));
-    }
-    for (size_t i = 0; i < SETTING_COUNT; i++) {
-        if (!is_seen[i] && !settings[i].is_optional) {
-            return FAIL(why, MALFORMED, "%s is missing", settings[i].name);
+        rc = env_settings_set(&settings, &entry, why);
+        if (rc.err == E_NOT_FOUND) {
+            return FAIL(why, MALFORMED,
+                        "line %zu has an unknown name. A cluster file sets only chain_id, "
+                        "app_registry, kms_app_id, kms_registry, kms_generations and rpc_url",
+                        entry.line);
         }
+        TRY(rc);
     }
-    return OK;
 }
 
 RC ctl_cluster_file_read(const char *path, struct ctl_cluster_file *out, struct status *why) {
@@ -140,7 +100,7 @@ RC ctl_cluster_file_compare(const struct ctl_cluster_file *file, const struct cl
         return FAIL(why, DENIED, "app %" PRIu64 ", unlike --kms-app-id or NOVAKMS_KMS_APP_ID",
                     file->kms_app_id);
     }
-    if (where->registry != NULL && (!read_address(text_setting(where->registry), &registry) ||
+    if (where->registry != NULL && (!env_read_address(text_setting(where->registry), &registry) ||
                                     !wallet_equal(&registry, &file->app_registry))) {
         return FAIL(why, DENIED, "NovaAppRegistry %s, unlike --registry or NOVAKMS_REGISTRY",
                     wallet_format(&file->app_registry, address));

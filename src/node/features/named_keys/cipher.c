@@ -30,6 +30,11 @@ struct job {
     struct key_use use;
     enum operation operation;
     const char *field; /* Of the input, for messages. */
+    /* From the request. Version 0: the record's newest. No runs: the selector or the record decides. */
+    uint32_t version;
+    Novakms__V1__VersionRun *const *runs;
+    size_t run_count;
+    struct named_key_id target; /* Encrypts. */
     /* What the entries need: the versions and generations of their ciphertexts, and their sizes. */
     uint32_t lowest_version;
     uint32_t highest_version;
@@ -47,17 +52,27 @@ static struct job job_of(struct service_worker *worker, struct service_call *cal
                          .field = operation == ENCRYPT ? "plaintext" : "ciphertext" };
 }
 
-/* New ciphertexts always follow the record, so encryption accepts no selector. */
+/* Without a version, new ciphertexts follow the record, so encryption accepts no selector. With one, the name must
+ * be one that older nodes refuse, because they would ignore the field. */
 static enum service_outcome read_key(struct job *job) {
-    if (job->operation != ENCRYPT) {
-        SERVICE_TRY(key_use_take_selector(&job->use));
+    struct key_use *use = &job->use;
+    const char *problem = NULL;
+    if (job->operation != ENCRYPT || job->version != 0) {
+        SERVICE_TRY(key_use_take_selector(use));
     }
-    if (job->operation == REWRAP && job->use.type != NAMED_KEY_SIGNER) {
-        status_set(&job->use.call->why, STATUS_INVALID_ARGUMENT,
-                   "name: a rewrap cannot select a type; decrypt, and encrypt with another key");
-        return SERVICE_FAILED;
+    if (job->version > KEY_RECORD_VERSION_MAX) {
+        problem = "version: must be at most 65535";
+    } else if (job->version != 0 && use->type == NAMED_KEY_SIGNER) {
+        problem = "name: must be NAME@GENERATION/xaes-256-gcm, because version is set";
+    } else if (job->version == 0 && job->operation == REWRAP && use->type != NAMED_KEY_SIGNER) {
+        problem = "name: a rewrap cannot select a type; decrypt, and encrypt with another key";
+    } else if (job->run_count > (use->has_selector ? KEY_RECORD_RUN_COUNT_MAX : 0)) {
+        problem = "runs: need a name with @, and must be at most 129";
+    } else {
+        return key_use_read(use, false);
     }
-    return key_use_read(&job->use, false);
+    status_set(&use->call->why, STATUS_INVALID_ARGUMENT, "%s", problem);
+    return SERVICE_FAILED;
 }
 
 /* ---- XAES-256-GCM ---- */
@@ -101,11 +116,16 @@ static enum service_outcome prepare(struct job *job) {
         return key_use_fail_type(use, "have a public key");
     }
     SERVICE_TRY(key_use_refresh(use, job->lowest_version, job->highest_version));
-    if (job->highest_generation > key_record_newest_generation(&use->record)) {
+    if (job->version == 0 && job->highest_generation > key_record_newest_generation(&use->record)) {
         SERVICE_TRY(key_use_read(use, true)); /* This node may have missed a new version. */
     }
     if (!key_use_check_enabled(&use->record, use->record.newest_version, &use->call->why)) {
         return SERVICE_FAILED;
+    }
+    job->target = key_use_id(use, use->record.newest_version);
+    job->target.generation = key_record_newest_generation(&use->record); /* Not the selector's. */
+    if (job->version != 0) {
+        SERVICE_TRY(key_use_select(use, job->version, &job->target));
     }
     if (job->bytes + job->count * ENTRY_BYTES > QUICK_BYTES_MAX) {
         SERVICE_TRY(service_take_turn(use->worker, use->call));
@@ -146,6 +166,9 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
         return false;
     }
     *id = key_use_id(&job->use, header.version);
+    for (size_t i = 0; i < job->run_count && job->runs[i]->first_version <= id->version; i++) {
+        id->generation = job->runs[i]->generation;
+    }
     if (is_lost_version(&job->use, &header)) {
         id->generation = header.generation;
     } else if (header.generation != id->generation && job->use.has_selector) {
@@ -159,30 +182,28 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
                    "%s: names generation %" PRIu32 ", but version %" PRIu32
                    " of the key has generation %" PRIu32
                    ". If your own records show that it had another before a loss of data, use "
-                   "NAME@GENERATION",
+                   "NAME@GENERATION. " KEY_USE_ADVICE,
                    job->field, header.generation, id->version, id->generation);
         return false;
     }
-    const struct key_record *record = &job->use.record;
-    if (job->operation == REWRAP && (id->version > record->newest_version ||
-                                     id->generation > key_record_newest_generation(record))) {
+    const struct named_key_id *target = &job->target;
+    if (job->operation == REWRAP &&
+        (id->version > target->version || id->generation > target->generation)) {
         status_set(why, STATUS_FAILED_PRECONDITION,
                    "%s: has version %" PRIu32 " of generation %" PRIu32
                    ", and a rewrap would move it back to version %" PRIu32 " of generation %" PRIu32
                    "; rotate the key first",
-                   job->field, id->version, id->generation, record->newest_version,
-                   key_record_newest_generation(record));
+                   job->field, id->version, id->generation, target->version, target->generation);
         return false;
     }
-    return key_use_check_enabled(record, id->version, why);
+    return key_use_check_enabled(&job->use.record, id->version, why);
 }
 
-/* Writes a ciphertext with the newest version to `out`. */
+/* Writes a ciphertext with the job's target to `out`. */
 static enum service_outcome encrypt_to(const struct job *job, struct entry *entry,
                                        struct span plain, uint8_t *out) {
     const struct key_use *use = &job->use;
-    struct named_key_id id = key_use_id(use, use->record.newest_version);
-    id.generation = key_record_newest_generation(&use->record); /* Not the selector's. */
+    const struct named_key_id id = job->target;
     struct keys_named_key *key = NULL;
     uint8_t nonce[XAES_NONCE_BYTES];
     SERVICE_TRY(key_use_derive(use, &id, &key));
@@ -254,6 +275,7 @@ enum service_outcome service_encrypt(struct service_worker *worker, struct servi
                                      Novakms__V1__EncryptResponse *out) {
     struct job job = job_of(worker, call, in->name, ENCRYPT);
     struct entry entry = entry_of(in->plaintext, in->associated_data);
+    job.version = in->version;
     SERVICE_TRY(read_key(&job));
     SERVICE_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
@@ -266,6 +288,9 @@ enum service_outcome service_rewrap(struct service_worker *worker, struct servic
                                     Novakms__V1__RewrapResponse *out) {
     struct job job = job_of(worker, call, in->name, REWRAP);
     struct entry entry = entry_of(in->ciphertext, in->associated_data);
+    job.version = in->version;
+    job.runs = in->runs;
+    job.run_count = in->n_runs;
     SERVICE_TRY(read_key(&job));
     SERVICE_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
@@ -279,6 +304,7 @@ enum service_outcome service_generate_data_key(struct service_worker *worker,
                                                Novakms__V1__GenerateDataKeyResponse *out) {
     struct job job = job_of(worker, call, in->name, ENCRYPT);
     uint32_t len = in->length == 0 ? DATA_KEY_BYTES_DEFAULT : in->length;
+    job.version = in->version;
     if (len < DATA_KEY_BYTES_MIN || len > DATA_KEY_BYTES_MAX) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "length: is %" PRIu32 "; it must be %u to %u, or 0 for %u", len,
@@ -321,6 +347,9 @@ static enum service_outcome run_batch(struct job job, const Novakms__V1__BatchCi
                                       Novakms__V1__BatchCipherResponse *out) {
     struct service_call *call = job.use.call;
     job.field = "input";
+    job.version = job.operation == DECRYPT ? 0 : in->version;
+    job.runs = in->runs;
+    job.run_count = job.operation == ENCRYPT ? 0 : in->n_runs;
     if (!service_check_batch("entries", in->n_entries, &call->why)) {
         return SERVICE_FAILED;
     }

@@ -7,7 +7,7 @@
 #include "crypto/generation.h"
 #include "crypto/named_key_id.h"
 
-#define KEY_RECORD_VERSION_MAX 65535u
+#define KEY_RECORD_VERSION_MAX NAMED_KEY_VERSION_MAX
 #define KEY_RECORD_RUN_COUNT_MAX (GENERATION_MAX + 1u) /* Generations ascend from run to run. */
 #define KEY_RECORD_BYTES_MAX (44u + 8u * KEY_RECORD_RUN_COUNT_MAX)
 

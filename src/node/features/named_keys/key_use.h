@@ -8,6 +8,9 @@
 #include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
 
+/* Ends a message that refuses a call because of generations. */
+#define KEY_USE_ADVICE "An application file avoids this"
+
 /* A key of the caller's app, as one run of a method sees it. */
 struct key_use {
     struct service_worker *worker;

@@ -28,10 +28,22 @@ static bool check_own_record(struct span name, struct status *why) {
 static enum service_outcome describe(struct service_call *call, const char *name,
                                      const struct key_record *record, Novakms__V1__KeyInfo **out) {
     Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
-    if (info == NULL) {
+    Novakms__V1__VersionRun *runs = arena_take(call->arena, record->run_count * sizeof(*runs));
+    Novakms__V1__VersionRun **list =
+        arena_take(call->arena, record->run_count * sizeof(Novakms__V1__VersionRun *));
+    if (info == NULL || runs == NULL || list == NULL) {
         return service_fail_internal(call, ERR(NOMEM));
     }
+    for (size_t i = 0; i < record->run_count; i++) {
+        novakms__v1__version_run__init(&runs[i]);
+        runs[i].first_version = record->runs[i].first_version;
+        runs[i].generation = record->runs[i].generation;
+        list[i] = &runs[i];
+    }
     novakms__v1__key_info__init(info);
+    info->n_runs = record->run_count;
+    info->runs = list;
+    info->enabled_unix_ms = record->enabled_unix_ms;
     info->name = (char *)(uintptr_t)name; /* A response is only read. */
     info->type = (Novakms__V1__KeyType)record->type;
     info->is_public = record->is_public;
@@ -225,13 +237,12 @@ static enum service_outcome choose_generation(const struct key_use *use,
     }
     /* The key may have existed in an older generation, and the newest would give another wallet. */
     if (may_reuse_number(use->worker, call->now_unix_ms, 0)) {
-        status_set(
-            &call->why, STATUS_FAILED_PRECONDITION,
-            "generation: is required, because the cluster has rotated and has lost data, or has "
-            "lost data and cannot rule out a rotation. If "
-            "the key existed, pass its first generation or expected_public_key. For a new "
-            "key, pass the newest generation, %" PRIu32,
-            creation->id.generation);
+        status_set(&call->why, STATUS_FAILED_PRECONDITION,
+                   "generation: is required, because the cluster has rotated and has lost data, or "
+                   "may have. If "
+                   "the key existed, pass its first generation or expected_public_key. For a new "
+                   "key, pass the newest generation, %" PRIu32 ". " KEY_USE_ADVICE,
+                   creation->id.generation);
         return SERVICE_FAILED;
     }
     return SERVICE_ANSWERED;
@@ -422,10 +433,11 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
     if (!edit->confirms_reuse && may_reuse_number(edit->worker, edit->issued_unix_ms, previous)) {
         /* Not FAILED_PRECONDITION, which callers take to mean that another instance has rotated. */
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "confirm_reuse: is required, because the cluster may have lost data, and "
-                   "version %" PRIu32 " may have existed as another key. Check your records. Then "
-                   "pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
-                   ", and the generation that the version had, or %" PRIu32 " if it is new",
+                   "confirm_reuse: is required, because after a loss of data "
+                   "version %" PRIu32 " may have existed as another key. "
+                   "Pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
+                   ", and the generation that the version had, or %" PRIu32
+                   " if it is new. " KEY_USE_ADVICE,
                    record->newest_version + 1, record->newest_version,
                    keys_apps_newest(edit->worker->keys));
         return SERVICE_RECORD_REFUSE;

@@ -14,6 +14,9 @@
 // the ciphertext must name the version. Never take the generation from a ciphertext.
 // For a child, write NAME@GENERATION#CONTEXT.
 //
+// Calls that encrypt use the newest version, unless they set `version`. They must then name the key as
+// NAME@GENERATION/xaes-256-gcm, with that version's generation. Older nodes refuse that name in these calls.
+//
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
 //   FAILED_PRECONDITION  the version is disabled, or the key's type does not have this operation
@@ -59,6 +62,7 @@ const (
 	KeyService_GetPublicKey_FullMethodName    = "/novakms.v1.KeyService/GetPublicKey"
 	KeyService_GetSecret_FullMethodName       = "/novakms.v1.KeyService/GetSecret"
 	KeyService_ListSecrets_FullMethodName     = "/novakms.v1.KeyService/ListSecrets"
+	KeyService_ProveSigner_FullMethodName     = "/novakms.v1.KeyService/ProveSigner"
 )
 
 // KeyServiceClient is the client API for KeyService service.
@@ -98,6 +102,10 @@ type KeyServiceClient interface {
 	GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error)
 	// Lists secrets in the byte order of their names, without their values.
 	ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error)
+	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
+	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+	ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error)
 }
 
 type keyServiceClient struct {
@@ -252,6 +260,15 @@ func (c *keyServiceClient) ListSecrets(ctx context.Context, in *ListSecretsReque
 	return out, nil
 }
 
+func (c *keyServiceClient) ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error) {
+	out := new(ProveSignerResponse)
+	err := c.cc.Invoke(ctx, KeyService_ProveSigner_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // KeyServiceServer is the server API for KeyService service.
 // All implementations must embed UnimplementedKeyServiceServer
 // for forward compatibility
@@ -289,6 +306,10 @@ type KeyServiceServer interface {
 	GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error)
 	// Lists secrets in the byte order of their names, without their values.
 	ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error)
+	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
+	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+	ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error)
 	mustEmbedUnimplementedKeyServiceServer()
 }
 
@@ -343,6 +364,9 @@ func (UnimplementedKeyServiceServer) GetSecret(context.Context, *GetSecretReques
 }
 func (UnimplementedKeyServiceServer) ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListSecrets not implemented")
+}
+func (UnimplementedKeyServiceServer) ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ProveSigner not implemented")
 }
 func (UnimplementedKeyServiceServer) mustEmbedUnimplementedKeyServiceServer() {}
 
@@ -645,6 +669,24 @@ func _KeyService_ListSecrets_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KeyService_ProveSigner_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProveSignerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).ProveSigner(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_ProveSigner_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).ProveSigner(ctx, req.(*ProveSignerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // KeyService_ServiceDesc is the grpc.ServiceDesc for KeyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -715,6 +757,10 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListSecrets",
 			Handler:    _KeyService_ListSecrets_Handler,
+		},
+		{
+			MethodName: "ProveSigner",
+			Handler:    _KeyService_ProveSigner_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -32,12 +32,16 @@ class BatchCipherItem(_message.Message):
     def __init__(self, status: _Optional[_Union[_kms_pb2.ItemStatus, _Mapping]] = ..., output: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class BatchCipherRequest(_message.Message):
-    __slots__ = ["entries", "name"]
+    __slots__ = ["entries", "name", "runs", "version"]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[BatchCipherEntry]
     name: str
-    def __init__(self, name: _Optional[str] = ..., entries: _Optional[_Iterable[_Union[BatchCipherEntry, _Mapping]]] = ...) -> None: ...
+    runs: _containers.RepeatedCompositeFieldContainer[VersionRun]
+    version: int
+    def __init__(self, name: _Optional[str] = ..., entries: _Optional[_Iterable[_Union[BatchCipherEntry, _Mapping]]] = ..., version: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ...) -> None: ...
 
 class BatchCipherResponse(_message.Message):
     __slots__ = ["items"]
@@ -114,14 +118,16 @@ class DisableKeyResponse(_message.Message):
     def __init__(self, key: _Optional[_Union[KeyInfo, _Mapping]] = ...) -> None: ...
 
 class EncryptRequest(_message.Message):
-    __slots__ = ["associated_data", "name", "plaintext"]
+    __slots__ = ["associated_data", "name", "plaintext", "version"]
     ASSOCIATED_DATA_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PLAINTEXT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     associated_data: bytes
     name: str
     plaintext: bytes
-    def __init__(self, name: _Optional[str] = ..., plaintext: _Optional[bytes] = ..., associated_data: _Optional[bytes] = ...) -> None: ...
+    version: int
+    def __init__(self, name: _Optional[str] = ..., plaintext: _Optional[bytes] = ..., associated_data: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class EncryptResponse(_message.Message):
     __slots__ = ["ciphertext", "version"]
@@ -132,14 +138,16 @@ class EncryptResponse(_message.Message):
     def __init__(self, ciphertext: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class GenerateDataKeyRequest(_message.Message):
-    __slots__ = ["associated_data", "length", "name"]
+    __slots__ = ["associated_data", "length", "name", "version"]
     ASSOCIATED_DATA_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     associated_data: bytes
     length: int
     name: str
-    def __init__(self, name: _Optional[str] = ..., length: _Optional[int] = ..., associated_data: _Optional[bytes] = ...) -> None: ...
+    version: int
+    def __init__(self, name: _Optional[str] = ..., length: _Optional[int] = ..., associated_data: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class GenerateDataKeyResponse(_message.Message):
     __slots__ = ["ciphertext", "plaintext", "version"]
@@ -212,24 +220,28 @@ class GetSecretResponse(_message.Message):
     def __init__(self, value: _Optional[bytes] = ..., secret: _Optional[_Union[SecretInfo, _Mapping]] = ...) -> None: ...
 
 class KeyInfo(_message.Message):
-    __slots__ = ["changed_unix_ms", "created_unix_ms", "generation", "is_public", "lowest_enabled_version", "name", "newest_version", "type"]
+    __slots__ = ["changed_unix_ms", "created_unix_ms", "enabled_unix_ms", "generation", "is_public", "lowest_enabled_version", "name", "newest_version", "runs", "type"]
     CHANGED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     CREATED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    ENABLED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
     IS_PUBLIC_FIELD_NUMBER: _ClassVar[int]
     LOWEST_ENABLED_VERSION_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     NEWEST_VERSION_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     changed_unix_ms: int
     created_unix_ms: int
+    enabled_unix_ms: int
     generation: int
     is_public: bool
     lowest_enabled_version: int
     name: str
     newest_version: int
+    runs: _containers.RepeatedCompositeFieldContainer[VersionRun]
     type: KeyType
-    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., newest_version: _Optional[int] = ..., lowest_enabled_version: _Optional[int] = ..., generation: _Optional[int] = ..., created_unix_ms: _Optional[int] = ..., changed_unix_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., newest_version: _Optional[int] = ..., lowest_enabled_version: _Optional[int] = ..., generation: _Optional[int] = ..., created_unix_ms: _Optional[int] = ..., changed_unix_ms: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ..., enabled_unix_ms: _Optional[int] = ...) -> None: ...
 
 class ListKeysRequest(_message.Message):
     __slots__ = ["after", "limit"]
@@ -263,15 +275,33 @@ class ListSecretsResponse(_message.Message):
     secrets: _containers.RepeatedCompositeFieldContainer[SecretInfo]
     def __init__(self, secrets: _Optional[_Iterable[_Union[SecretInfo, _Mapping]]] = ..., has_more: bool = ...) -> None: ...
 
+class ProveSignerRequest(_message.Message):
+    __slots__ = ["app_id", "generation"]
+    APP_ID_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
+    app_id: int
+    generation: int
+    def __init__(self, generation: _Optional[int] = ..., app_id: _Optional[int] = ...) -> None: ...
+
+class ProveSignerResponse(_message.Message):
+    __slots__ = ["signature"]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    signature: bytes
+    def __init__(self, signature: _Optional[bytes] = ...) -> None: ...
+
 class RewrapRequest(_message.Message):
-    __slots__ = ["associated_data", "ciphertext", "name"]
+    __slots__ = ["associated_data", "ciphertext", "name", "runs", "version"]
     ASSOCIATED_DATA_FIELD_NUMBER: _ClassVar[int]
     CIPHERTEXT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     associated_data: bytes
     ciphertext: bytes
     name: str
-    def __init__(self, name: _Optional[str] = ..., ciphertext: _Optional[bytes] = ..., associated_data: _Optional[bytes] = ...) -> None: ...
+    runs: _containers.RepeatedCompositeFieldContainer[VersionRun]
+    version: int
+    def __init__(self, name: _Optional[str] = ..., ciphertext: _Optional[bytes] = ..., associated_data: _Optional[bytes] = ..., version: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ...) -> None: ...
 
 class RewrapResponse(_message.Message):
     __slots__ = ["ciphertext", "version"]
@@ -336,6 +366,14 @@ class SignResponse(_message.Message):
     type: KeyType
     version: int
     def __init__(self, signature: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[KeyType, str]] = ..., public_key: _Optional[bytes] = ...) -> None: ...
+
+class VersionRun(_message.Message):
+    __slots__ = ["first_version", "generation"]
+    FIRST_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
+    first_version: int
+    generation: int
+    def __init__(self, first_version: _Optional[int] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class KeyType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -94,6 +94,11 @@ class KeyServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
                 )
+        self.ProveSigner = channel.unary_unary(
+                '/novakms.v1.KeyService/ProveSigner',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
+                )
 
 
 class KeyServiceServicer(object):
@@ -212,6 +217,15 @@ class KeyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ProveSigner(self, request, context):
+        """Proves that the node has a generation of the master secret: that generation's statement signer signs the
+        node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+        responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_KeyServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -294,6 +308,11 @@ def add_KeyServiceServicer_to_server(servicer, server):
                     servicer.ListSecrets,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.SerializeToString,
+            ),
+            'ProveSigner': grpc.unary_unary_rpc_method_handler(
+                    servicer.ProveSigner,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -574,6 +593,23 @@ class KeyService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ListSecrets',
             novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
             novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ProveSigner(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ProveSigner',
+            novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

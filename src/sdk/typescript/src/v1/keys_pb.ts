@@ -14,6 +14,9 @@
 // the ciphertext must name the version. Never take the generation from a ciphertext.
 // For a child, write NAME@GENERATION#CONTEXT.
 //
+// Calls that encrypt use the newest version, unless they set `version`. They must then name the key as
+// NAME@GENERATION/xaes-256-gcm, with that version's generation. Older nodes refuse that name in these calls.
+//
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
 //   FAILED_PRECONDITION  the version is disabled, or the key's type does not have this operation
@@ -36,7 +39,31 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/keys.proto.
  */
 export const file_novakms_v1_keys: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiywEKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBCKgAQoQQ3JlYXRlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEiEKBHR5cGUYAiABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSEQoJaXNfcHVibGljGAMgASgIEhsKE2V4cGVjdGVkX3B1YmxpY19rZXkYBCABKAwSFAoKZ2VuZXJhdGlvbhgFIAEoDUgAQhUKE29wdGlvbmFsX2dlbmVyYXRpb24iRgoRQ3JlYXRlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvEg8KB2NyZWF0ZWQYAiABKAgiIgoSRGVzY3JpYmVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoTRGVzY3JpYmVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iLwoPTGlzdEtleXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNIkcKEExpc3RLZXlzUmVzcG9uc2USIQoEa2V5cxgBIAMoCzITLm5vdmFrbXMudjEuS2V5SW5mbxIQCghoYXNfbW9yZRgCIAEoCCJ6ChBSb3RhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoMZnJvbV92ZXJzaW9uGAIgASgNEhQKCmdlbmVyYXRpb24YAyABKA1IABIVCg1jb25maXJtX3JldXNlGAQgASgIQhUKE29wdGlvbmFsX2dlbmVyYXRpb24iNQoRUm90YXRlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvIjIKEURpc2FibGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDSI2ChJEaXNhYmxlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvIkoKDkVuY3J5cHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJcGxhaW50ZXh0GAIgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDCI2Cg9FbmNyeXB0UmVzcG9uc2USEgoKY2lwaGVydGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIlwKDkRlY3J5cHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKY2lwaGVydGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSI1Cg9EZWNyeXB0UmVzcG9uc2USEQoJcGxhaW50ZXh0GAEgASgMEg8KB3ZlcnNpb24YAiABKA0iSgoNUmV3cmFwUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCmNpcGhlcnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMIjUKDlJld3JhcFJlc3BvbnNlEhIKCmNpcGhlcnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJPChZHZW5lcmF0ZURhdGFLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGbGVuZ3RoGAIgASgNEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDCJRChdHZW5lcmF0ZURhdGFLZXlSZXNwb25zZRIRCglwbGFpbnRleHQYASABKAwSEgoKY2lwaGVydGV4dBgCIAEoDBIPCgd2ZXJzaW9uGAMgASgNIjoKEEJhdGNoQ2lwaGVyRW50cnkSDQoFaW5wdXQYASABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAIgASgMIlEKEkJhdGNoQ2lwaGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEi0KB2VudHJpZXMYAiADKAsyHC5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyRW50cnkiWgoPQmF0Y2hDaXBoZXJJdGVtEiYKBnN0YXR1cxgBIAEoCzIWLm5vdmFrbXMudjEuSXRlbVN0YXR1cxIOCgZvdXRwdXQYAiABKAwSDwoHdmVyc2lvbhgDIAEoDSJBChNCYXRjaENpcGhlclJlc3BvbnNlEioKBWl0ZW1zGAEgAygLMhsubm92YWttcy52MS5CYXRjaENpcGhlckl0ZW0iTgoLU2lnblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg0KBWlucHV0GAMgASgMEhEKCWlzX2RpZ2VzdBgEIAEoCCJpCgxTaWduUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMEg8KB3ZlcnNpb24YAiABKA0SIQoEdHlwZRgDIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRISCgpwdWJsaWNfa2V5GAQgASgMIjQKE0dldFB1YmxpY0tleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNIkcKFkdldFB1Ymxpc2hlZEtleVJlcXVlc3QSDgoGYXBwX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoDSL2AQoUR2V0UHVibGljS2V5UmVzcG9uc2USEAoIY2hhaW5faWQYASABKAQSFAoMa21zX3JlZ2lzdHJ5GAIgASgMEhIKCmdlbmVyYXRpb24YAyABKA0SDgoGYXBwX2lkGAQgASgEEgwKBG5hbWUYBSABKAkSIQoEdHlwZRgGIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIPCgd2ZXJzaW9uGAcgASgNEhIKCnB1YmxpY19rZXkYCCABKAwSEQoJc2lnbmF0dXJlGAkgASgMEgsKA3BlbRgKIAEoCRILCgNqd2sYCyABKAkSDwoHYWRkcmVzcxgMIAEoCSJjCgpTZWNyZXRJbmZvEgwKBG5hbWUYASABKAkSEwoLdmFsdWVfYnl0ZXMYAiABKAQSDgoGc2V0X2J5GAMgASgMEg0KBW93bmVyGAQgASgMEhMKC3NldF91bml4X21zGAUgASgEIiAKEEdldFNlY3JldFJlcXVlc3QSDAoEbmFtZRgBIAEoCSJKChFHZXRTZWNyZXRSZXNwb25zZRINCgV2YWx1ZRgBIAEoDBImCgZzZWNyZXQYAiABKAsyFi5ub3Zha21zLnYxLlNlY3JldEluZm8iMgoSTGlzdFNlY3JldHNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNIlAKE0xpc3RTZWNyZXRzUmVzcG9uc2USJwoHc2VjcmV0cxgBIAMoCzIWLm5vdmFrbXMudjEuU2VjcmV0SW5mbxIQCghoYXNfbW9yZRgCIAEoCCqRAQoHS2V5VHlwZRIYChRLRVlfVFlQRV9VTlNQRUNJRklFRBAAEhkKFUtFWV9UWVBFX1hBRVNfMjU2X0dDTRABEhYKEktFWV9UWVBFX1NFQ1AyNTZLMRACEhQKEEtFWV9UWVBFX0VEMjU1MTkQAxIRCg1LRVlfVFlQRV9QMjU2EAQSEAoMS0VZX1RZUEVfQUdFEAUyjgoKCktleVNlcnZpY2USTQoJQ3JlYXRlS2V5Ehwubm92YWttcy52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5DcmVhdGVLZXlSZXNwb25zZSIDkAICElMKC0Rlc2NyaWJlS2V5Eh4ubm92YWttcy52MS5EZXNjcmliZUtleVJlcXVlc3QaHy5ub3Zha21zLnYxLkRlc2NyaWJlS2V5UmVzcG9uc2UiA5ACARJKCghMaXN0S2V5cxIbLm5vdmFrbXMudjEuTGlzdEtleXNSZXF1ZXN0Ghwubm92YWttcy52MS5MaXN0S2V5c1Jlc3BvbnNlIgOQAgESSAoJUm90YXRlS2V5Ehwubm92YWttcy52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5Sb3RhdGVLZXlSZXNwb25zZRJQCgpEaXNhYmxlS2V5Eh0ubm92YWttcy52MS5EaXNhYmxlS2V5UmVxdWVzdBoeLm5vdmFrbXMudjEuRGlzYWJsZUtleVJlc3BvbnNlIgOQAgISRwoHRW5jcnlwdBIaLm5vdmFrbXMudjEuRW5jcnlwdFJlcXVlc3QaGy5ub3Zha21zLnYxLkVuY3J5cHRSZXNwb25zZSIDkAIBEkcKB0RlY3J5cHQSGi5ub3Zha21zLnYxLkRlY3J5cHRSZXF1ZXN0Ghsubm92YWttcy52MS5EZWNyeXB0UmVzcG9uc2UiA5ACARJECgZSZXdyYXASGS5ub3Zha21zLnYxLlJld3JhcFJlcXVlc3QaGi5ub3Zha21zLnYxLlJld3JhcFJlc3BvbnNlIgOQAgESXwoPR2VuZXJhdGVEYXRhS2V5EiIubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXF1ZXN0GiMubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXNwb25zZSIDkAIBElQKDEJhdGNoRW5jcnlwdBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESVAoMQmF0Y2hEZWNyeXB0Eh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARJTCgtCYXRjaFJld3JhcBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESPgoEU2lnbhIXLm5vdmFrbXMudjEuU2lnblJlcXVlc3QaGC5ub3Zha21zLnYxLlNpZ25SZXNwb25zZSIDkAIBElYKDEdldFB1YmxpY0tleRIfLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACARJNCglHZXRTZWNyZXQSHC5ub3Zha21zLnYxLkdldFNlY3JldFJlcXVlc3QaHS5ub3Zha21zLnYxLkdldFNlY3JldFJlc3BvbnNlIgOQAgESUwoLTGlzdFNlY3JldHMSHi5ub3Zha21zLnYxLkxpc3RTZWNyZXRzUmVxdWVzdBofLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXNwb25zZSIDkAIBMnAKEFB1YmxpY0tleVNlcnZpY2USXAoPR2V0UHVibGlzaGVkS2V5EiIubm92YWttcy52MS5HZXRQdWJsaXNoZWRLZXlSZXF1ZXN0GiAubm92YWttcy52MS5HZXRQdWJsaWNLZXlSZXNwb25zZSIDkAIBYgZwcm90bzM", [file_novakms_v1_kms]);
+  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiNwoKVmVyc2lvblJ1bhIVCg1maXJzdF92ZXJzaW9uGAEgASgNEhIKCmdlbmVyYXRpb24YAiABKA0iigIKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBBIkCgRydW5zGAkgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuEhcKD2VuYWJsZWRfdW5peF9tcxgKIAEoBCKgAQoQQ3JlYXRlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEiEKBHR5cGUYAiABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSEQoJaXNfcHVibGljGAMgASgIEhsKE2V4cGVjdGVkX3B1YmxpY19rZXkYBCABKAwSFAoKZ2VuZXJhdGlvbhgFIAEoDUgAQhUKE29wdGlvbmFsX2dlbmVyYXRpb24iRgoRQ3JlYXRlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvEg8KB2NyZWF0ZWQYAiABKAgiIgoSRGVzY3JpYmVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoTRGVzY3JpYmVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iLwoPTGlzdEtleXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNIkcKEExpc3RLZXlzUmVzcG9uc2USIQoEa2V5cxgBIAMoCzITLm5vdmFrbXMudjEuS2V5SW5mbxIQCghoYXNfbW9yZRgCIAEoCCJ6ChBSb3RhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoMZnJvbV92ZXJzaW9uGAIgASgNEhQKCmdlbmVyYXRpb24YAyABKA1IABIVCg1jb25maXJtX3JldXNlGAQgASgIQhUKE29wdGlvbmFsX2dlbmVyYXRpb24iNQoRUm90YXRlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvIjIKEURpc2FibGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDSI2ChJEaXNhYmxlS2V5UmVzcG9uc2USIAoDa2V5GAEgASgLMhMubm92YWttcy52MS5LZXlJbmZvIlsKDkVuY3J5cHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJcGxhaW50ZXh0GAIgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNIjYKD0VuY3J5cHRSZXNwb25zZRISCgpjaXBoZXJ0ZXh0GAEgASgMEg8KB3ZlcnNpb24YAiABKA0iXAoORGVjcnlwdFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpjaXBoZXJ0ZXh0GAIgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNIjUKD0RlY3J5cHRSZXNwb25zZRIRCglwbGFpbnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSKBAQoNUmV3cmFwUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCmNpcGhlcnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0SJAoEcnVucxgFIAMoCzIWLm5vdmFrbXMudjEuVmVyc2lvblJ1biI1Cg5SZXdyYXBSZXNwb25zZRISCgpjaXBoZXJ0ZXh0GAEgASgMEg8KB3ZlcnNpb24YAiABKA0iYAoWR2VuZXJhdGVEYXRhS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEg4KBmxlbmd0aBgCIAEoDRIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSJRChdHZW5lcmF0ZURhdGFLZXlSZXNwb25zZRIRCglwbGFpbnRleHQYASABKAwSEgoKY2lwaGVydGV4dBgCIAEoDBIPCgd2ZXJzaW9uGAMgASgNIjoKEEJhdGNoQ2lwaGVyRW50cnkSDQoFaW5wdXQYASABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAIgASgMIogBChJCYXRjaENpcGhlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRItCgdlbnRyaWVzGAIgAygLMhwubm92YWttcy52MS5CYXRjaENpcGhlckVudHJ5Eg8KB3ZlcnNpb24YAyABKA0SJAoEcnVucxgEIAMoCzIWLm5vdmFrbXMudjEuVmVyc2lvblJ1biJaCg9CYXRjaENpcGhlckl0ZW0SJgoGc3RhdHVzGAEgASgLMhYubm92YWttcy52MS5JdGVtU3RhdHVzEg4KBm91dHB1dBgCIAEoDBIPCgd2ZXJzaW9uGAMgASgNIkEKE0JhdGNoQ2lwaGVyUmVzcG9uc2USKgoFaXRlbXMYASADKAsyGy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVySXRlbSJOCgtTaWduUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKA0SDQoFaW5wdXQYAyABKAwSEQoJaXNfZGlnZXN0GAQgASgIImkKDFNpZ25SZXNwb25zZRIRCglzaWduYXR1cmUYASABKAwSDwoHdmVyc2lvbhgCIAEoDRIhCgR0eXBlGAMgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhIKCnB1YmxpY19rZXkYBCABKAwiNAoTR2V0UHVibGljS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKA0iRwoWR2V0UHVibGlzaGVkS2V5UmVxdWVzdBIOCgZhcHBfaWQYASABKAQSDAoEbmFtZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgNIvYBChRHZXRQdWJsaWNLZXlSZXNwb25zZRIQCghjaGFpbl9pZBgBIAEoBBIUCgxrbXNfcmVnaXN0cnkYAiABKAwSEgoKZ2VuZXJhdGlvbhgDIAEoDRIOCgZhcHBfaWQYBCABKAQSDAoEbmFtZRgFIAEoCRIhCgR0eXBlGAYgASgOMhMubm92YWttcy52MS5LZXlUeXBlEg8KB3ZlcnNpb24YByABKA0SEgoKcHVibGljX2tleRgIIAEoDBIRCglzaWduYXR1cmUYCSABKAwSCwoDcGVtGAogASgJEgsKA2p3axgLIAEoCRIPCgdhZGRyZXNzGAwgASgJImMKClNlY3JldEluZm8SDAoEbmFtZRgBIAEoCRITCgt2YWx1ZV9ieXRlcxgCIAEoBBIOCgZzZXRfYnkYAyABKAwSDQoFb3duZXIYBCABKAwSEwoLc2V0X3VuaXhfbXMYBSABKAQiIAoQR2V0U2VjcmV0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkoKEUdldFNlY3JldFJlc3BvbnNlEg0KBXZhbHVlGAEgASgMEiYKBnNlY3JldBgCIAEoCzIWLm5vdmFrbXMudjEuU2VjcmV0SW5mbyIyChJMaXN0U2VjcmV0c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0iUAoTTGlzdFNlY3JldHNSZXNwb25zZRInCgdzZWNyZXRzGAEgAygLMhYubm92YWttcy52MS5TZWNyZXRJbmZvEhAKCGhhc19tb3JlGAIgASgIIjgKElByb3ZlU2lnbmVyUmVxdWVzdBISCgpnZW5lcmF0aW9uGAEgASgNEg4KBmFwcF9pZBgCIAEoBCIoChNQcm92ZVNpZ25lclJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDCqRAQoHS2V5VHlwZRIYChRLRVlfVFlQRV9VTlNQRUNJRklFRBAAEhkKFUtFWV9UWVBFX1hBRVNfMjU2X0dDTRABEhYKEktFWV9UWVBFX1NFQ1AyNTZLMRACEhQKEEtFWV9UWVBFX0VEMjU1MTkQAxIRCg1LRVlfVFlQRV9QMjU2EAQSEAoMS0VZX1RZUEVfQUdFEAUy4woKCktleVNlcnZpY2USTQoJQ3JlYXRlS2V5Ehwubm92YWttcy52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5DcmVhdGVLZXlSZXNwb25zZSIDkAICElMKC0Rlc2NyaWJlS2V5Eh4ubm92YWttcy52MS5EZXNjcmliZUtleVJlcXVlc3QaHy5ub3Zha21zLnYxLkRlc2NyaWJlS2V5UmVzcG9uc2UiA5ACARJKCghMaXN0S2V5cxIbLm5vdmFrbXMudjEuTGlzdEtleXNSZXF1ZXN0Ghwubm92YWttcy52MS5MaXN0S2V5c1Jlc3BvbnNlIgOQAgESSAoJUm90YXRlS2V5Ehwubm92YWttcy52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5Sb3RhdGVLZXlSZXNwb25zZRJQCgpEaXNhYmxlS2V5Eh0ubm92YWttcy52MS5EaXNhYmxlS2V5UmVxdWVzdBoeLm5vdmFrbXMudjEuRGlzYWJsZUtleVJlc3BvbnNlIgOQAgISRwoHRW5jcnlwdBIaLm5vdmFrbXMudjEuRW5jcnlwdFJlcXVlc3QaGy5ub3Zha21zLnYxLkVuY3J5cHRSZXNwb25zZSIDkAIBEkcKB0RlY3J5cHQSGi5ub3Zha21zLnYxLkRlY3J5cHRSZXF1ZXN0Ghsubm92YWttcy52MS5EZWNyeXB0UmVzcG9uc2UiA5ACARJECgZSZXdyYXASGS5ub3Zha21zLnYxLlJld3JhcFJlcXVlc3QaGi5ub3Zha21zLnYxLlJld3JhcFJlc3BvbnNlIgOQAgESXwoPR2VuZXJhdGVEYXRhS2V5EiIubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXF1ZXN0GiMubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXNwb25zZSIDkAIBElQKDEJhdGNoRW5jcnlwdBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESVAoMQmF0Y2hEZWNyeXB0Eh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARJTCgtCYXRjaFJld3JhcBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESPgoEU2lnbhIXLm5vdmFrbXMudjEuU2lnblJlcXVlc3QaGC5ub3Zha21zLnYxLlNpZ25SZXNwb25zZSIDkAIBElYKDEdldFB1YmxpY0tleRIfLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACARJNCglHZXRTZWNyZXQSHC5ub3Zha21zLnYxLkdldFNlY3JldFJlcXVlc3QaHS5ub3Zha21zLnYxLkdldFNlY3JldFJlc3BvbnNlIgOQAgESUwoLTGlzdFNlY3JldHMSHi5ub3Zha21zLnYxLkxpc3RTZWNyZXRzUmVxdWVzdBofLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXNwb25zZSIDkAIBElMKC1Byb3ZlU2lnbmVyEh4ubm92YWttcy52MS5Qcm92ZVNpZ25lclJlcXVlc3QaHy5ub3Zha21zLnYxLlByb3ZlU2lnbmVyUmVzcG9uc2UiA5ACATJwChBQdWJsaWNLZXlTZXJ2aWNlElwKD0dldFB1Ymxpc2hlZEtleRIiLm5vdmFrbXMudjEuR2V0UHVibGlzaGVkS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACAWIGcHJvdG8z", [file_novakms_v1_kms]);
+
+/**
+ * The versions from first_version up to the next run are derived from this generation of the master secret.
+ *
+ * @generated from message novakms.v1.VersionRun
+ */
+export type VersionRun = Message<"novakms.v1.VersionRun"> & {
+  /**
+   * @generated from field: uint32 first_version = 1;
+   */
+  firstVersion: number;
+
+  /**
+   * @generated from field: uint32 generation = 2;
+   */
+  generation: number;
+};
+
+/**
+ * Describes the message novakms.v1.VersionRun.
+ * Use `create(VersionRunSchema)` to create a new message.
+ */
+export const VersionRunSchema: GenMessage<VersionRun> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 0);
 
 /**
  * @generated from message novakms.v1.KeyInfo
@@ -89,6 +116,20 @@ export type KeyInfo = Message<"novakms.v1.KeyInfo"> & {
    * @generated from field: uint64 changed_unix_ms = 8;
    */
   changedUnixMs: bigint;
+
+  /**
+   * The generation of each version, ascending from version 1. Empty from nodes up to release 0.3.0.
+   *
+   * @generated from field: repeated novakms.v1.VersionRun runs = 9;
+   */
+  runs: VersionRun[];
+
+  /**
+   * When the app's owner last signed an enable of the key; 0 if never. It tells an enable from a restored record.
+   *
+   * @generated from field: uint64 enabled_unix_ms = 10;
+   */
+  enabledUnixMs: bigint;
 };
 
 /**
@@ -96,7 +137,7 @@ export type KeyInfo = Message<"novakms.v1.KeyInfo"> & {
  * Use `create(KeyInfoSchema)` to create a new message.
  */
 export const KeyInfoSchema: GenMessage<KeyInfo> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 0);
+  messageDesc(file_novakms_v1_keys, 1);
 
 /**
  * @generated from message novakms.v1.CreateKeyRequest
@@ -150,7 +191,7 @@ export type CreateKeyRequest = Message<"novakms.v1.CreateKeyRequest"> & {
  * Use `create(CreateKeyRequestSchema)` to create a new message.
  */
 export const CreateKeyRequestSchema: GenMessage<CreateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 1);
+  messageDesc(file_novakms_v1_keys, 2);
 
 /**
  * @generated from message novakms.v1.CreateKeyResponse
@@ -174,7 +215,7 @@ export type CreateKeyResponse = Message<"novakms.v1.CreateKeyResponse"> & {
  * Use `create(CreateKeyResponseSchema)` to create a new message.
  */
 export const CreateKeyResponseSchema: GenMessage<CreateKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 2);
+  messageDesc(file_novakms_v1_keys, 3);
 
 /**
  * @generated from message novakms.v1.DescribeKeyRequest
@@ -191,7 +232,7 @@ export type DescribeKeyRequest = Message<"novakms.v1.DescribeKeyRequest"> & {
  * Use `create(DescribeKeyRequestSchema)` to create a new message.
  */
 export const DescribeKeyRequestSchema: GenMessage<DescribeKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 3);
+  messageDesc(file_novakms_v1_keys, 4);
 
 /**
  * @generated from message novakms.v1.DescribeKeyResponse
@@ -208,7 +249,7 @@ export type DescribeKeyResponse = Message<"novakms.v1.DescribeKeyResponse"> & {
  * Use `create(DescribeKeyResponseSchema)` to create a new message.
  */
 export const DescribeKeyResponseSchema: GenMessage<DescribeKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 4);
+  messageDesc(file_novakms_v1_keys, 5);
 
 /**
  * @generated from message novakms.v1.ListKeysRequest
@@ -234,7 +275,7 @@ export type ListKeysRequest = Message<"novakms.v1.ListKeysRequest"> & {
  * Use `create(ListKeysRequestSchema)` to create a new message.
  */
 export const ListKeysRequestSchema: GenMessage<ListKeysRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 5);
+  messageDesc(file_novakms_v1_keys, 6);
 
 /**
  * @generated from message novakms.v1.ListKeysResponse
@@ -256,7 +297,7 @@ export type ListKeysResponse = Message<"novakms.v1.ListKeysResponse"> & {
  * Use `create(ListKeysResponseSchema)` to create a new message.
  */
 export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 6);
+  messageDesc(file_novakms_v1_keys, 7);
 
 /**
  * @generated from message novakms.v1.RotateKeyRequest
@@ -305,7 +346,7 @@ export type RotateKeyRequest = Message<"novakms.v1.RotateKeyRequest"> & {
  * Use `create(RotateKeyRequestSchema)` to create a new message.
  */
 export const RotateKeyRequestSchema: GenMessage<RotateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 7);
+  messageDesc(file_novakms_v1_keys, 8);
 
 /**
  * @generated from message novakms.v1.RotateKeyResponse
@@ -322,7 +363,7 @@ export type RotateKeyResponse = Message<"novakms.v1.RotateKeyResponse"> & {
  * Use `create(RotateKeyResponseSchema)` to create a new message.
  */
 export const RotateKeyResponseSchema: GenMessage<RotateKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 8);
+  messageDesc(file_novakms_v1_keys, 9);
 
 /**
  * @generated from message novakms.v1.DisableKeyRequest
@@ -346,7 +387,7 @@ export type DisableKeyRequest = Message<"novakms.v1.DisableKeyRequest"> & {
  * Use `create(DisableKeyRequestSchema)` to create a new message.
  */
 export const DisableKeyRequestSchema: GenMessage<DisableKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 9);
+  messageDesc(file_novakms_v1_keys, 10);
 
 /**
  * @generated from message novakms.v1.DisableKeyResponse
@@ -363,7 +404,7 @@ export type DisableKeyResponse = Message<"novakms.v1.DisableKeyResponse"> & {
  * Use `create(DisableKeyResponseSchema)` to create a new message.
  */
 export const DisableKeyResponseSchema: GenMessage<DisableKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 10);
+  messageDesc(file_novakms_v1_keys, 11);
 
 /**
  * @generated from message novakms.v1.EncryptRequest
@@ -387,6 +428,13 @@ export type EncryptRequest = Message<"novakms.v1.EncryptRequest"> & {
    * @generated from field: bytes associated_data = 3;
    */
   associatedData: Uint8Array;
+
+  /**
+   * The version that encrypts; see the top of this file. 0: the newest.
+   *
+   * @generated from field: uint32 version = 4;
+   */
+  version: number;
 };
 
 /**
@@ -394,7 +442,7 @@ export type EncryptRequest = Message<"novakms.v1.EncryptRequest"> & {
  * Use `create(EncryptRequestSchema)` to create a new message.
  */
 export const EncryptRequestSchema: GenMessage<EncryptRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 11);
+  messageDesc(file_novakms_v1_keys, 12);
 
 /**
  * @generated from message novakms.v1.EncryptResponse
@@ -418,7 +466,7 @@ export type EncryptResponse = Message<"novakms.v1.EncryptResponse"> & {
  * Use `create(EncryptResponseSchema)` to create a new message.
  */
 export const EncryptResponseSchema: GenMessage<EncryptResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 12);
+  messageDesc(file_novakms_v1_keys, 13);
 
 /**
  * @generated from message novakms.v1.DecryptRequest
@@ -457,7 +505,7 @@ export type DecryptRequest = Message<"novakms.v1.DecryptRequest"> & {
  * Use `create(DecryptRequestSchema)` to create a new message.
  */
 export const DecryptRequestSchema: GenMessage<DecryptRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 13);
+  messageDesc(file_novakms_v1_keys, 14);
 
 /**
  * @generated from message novakms.v1.DecryptResponse
@@ -479,7 +527,7 @@ export type DecryptResponse = Message<"novakms.v1.DecryptResponse"> & {
  * Use `create(DecryptResponseSchema)` to create a new message.
  */
 export const DecryptResponseSchema: GenMessage<DecryptResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 14);
+  messageDesc(file_novakms_v1_keys, 15);
 
 /**
  * @generated from message novakms.v1.RewrapRequest
@@ -499,6 +547,21 @@ export type RewrapRequest = Message<"novakms.v1.RewrapRequest"> & {
    * @generated from field: bytes associated_data = 3;
    */
   associatedData: Uint8Array;
+
+  /**
+   * The version that encrypts; see the top of this file. 0: the newest.
+   *
+   * @generated from field: uint32 version = 4;
+   */
+  version: number;
+
+  /**
+   * The generation that each version of a ciphertext must have, in place of the record's or the selector's.
+   * Needs a selector. At most 129, ascending. Take them from your own records, never from a ciphertext.
+   *
+   * @generated from field: repeated novakms.v1.VersionRun runs = 5;
+   */
+  runs: VersionRun[];
 };
 
 /**
@@ -506,7 +569,7 @@ export type RewrapRequest = Message<"novakms.v1.RewrapRequest"> & {
  * Use `create(RewrapRequestSchema)` to create a new message.
  */
 export const RewrapRequestSchema: GenMessage<RewrapRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 15);
+  messageDesc(file_novakms_v1_keys, 16);
 
 /**
  * @generated from message novakms.v1.RewrapResponse
@@ -530,7 +593,7 @@ export type RewrapResponse = Message<"novakms.v1.RewrapResponse"> & {
  * Use `create(RewrapResponseSchema)` to create a new message.
  */
 export const RewrapResponseSchema: GenMessage<RewrapResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 16);
+  messageDesc(file_novakms_v1_keys, 17);
 
 /**
  * @generated from message novakms.v1.GenerateDataKeyRequest
@@ -552,6 +615,13 @@ export type GenerateDataKeyRequest = Message<"novakms.v1.GenerateDataKeyRequest"
    * @generated from field: bytes associated_data = 3;
    */
   associatedData: Uint8Array;
+
+  /**
+   * The version that encrypts; see the top of this file. 0: the newest.
+   *
+   * @generated from field: uint32 version = 4;
+   */
+  version: number;
 };
 
 /**
@@ -559,7 +629,7 @@ export type GenerateDataKeyRequest = Message<"novakms.v1.GenerateDataKeyRequest"
  * Use `create(GenerateDataKeyRequestSchema)` to create a new message.
  */
 export const GenerateDataKeyRequestSchema: GenMessage<GenerateDataKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 17);
+  messageDesc(file_novakms_v1_keys, 18);
 
 /**
  * @generated from message novakms.v1.GenerateDataKeyResponse
@@ -586,7 +656,7 @@ export type GenerateDataKeyResponse = Message<"novakms.v1.GenerateDataKeyRespons
  * Use `create(GenerateDataKeyResponseSchema)` to create a new message.
  */
 export const GenerateDataKeyResponseSchema: GenMessage<GenerateDataKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 18);
+  messageDesc(file_novakms_v1_keys, 19);
 
 /**
  * @generated from message novakms.v1.BatchCipherEntry
@@ -610,7 +680,7 @@ export type BatchCipherEntry = Message<"novakms.v1.BatchCipherEntry"> & {
  * Use `create(BatchCipherEntrySchema)` to create a new message.
  */
 export const BatchCipherEntrySchema: GenMessage<BatchCipherEntry> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 19);
+  messageDesc(file_novakms_v1_keys, 20);
 
 /**
  * @generated from message novakms.v1.BatchCipherRequest
@@ -629,6 +699,18 @@ export type BatchCipherRequest = Message<"novakms.v1.BatchCipherRequest"> & {
    * @generated from field: repeated novakms.v1.BatchCipherEntry entries = 2;
    */
   entries: BatchCipherEntry[];
+
+  /**
+   * As in RewrapRequest. BatchEncrypt ignores runs, and BatchDecrypt ignores version.
+   *
+   * @generated from field: uint32 version = 3;
+   */
+  version: number;
+
+  /**
+   * @generated from field: repeated novakms.v1.VersionRun runs = 4;
+   */
+  runs: VersionRun[];
 };
 
 /**
@@ -636,7 +718,7 @@ export type BatchCipherRequest = Message<"novakms.v1.BatchCipherRequest"> & {
  * Use `create(BatchCipherRequestSchema)` to create a new message.
  */
 export const BatchCipherRequestSchema: GenMessage<BatchCipherRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 20);
+  messageDesc(file_novakms_v1_keys, 21);
 
 /**
  * @generated from message novakms.v1.BatchCipherItem
@@ -665,7 +747,7 @@ export type BatchCipherItem = Message<"novakms.v1.BatchCipherItem"> & {
  * Use `create(BatchCipherItemSchema)` to create a new message.
  */
 export const BatchCipherItemSchema: GenMessage<BatchCipherItem> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 21);
+  messageDesc(file_novakms_v1_keys, 22);
 
 /**
  * @generated from message novakms.v1.BatchCipherResponse
@@ -684,7 +766,7 @@ export type BatchCipherResponse = Message<"novakms.v1.BatchCipherResponse"> & {
  * Use `create(BatchCipherResponseSchema)` to create a new message.
  */
 export const BatchCipherResponseSchema: GenMessage<BatchCipherResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 22);
+  messageDesc(file_novakms_v1_keys, 23);
 
 /**
  * @generated from message novakms.v1.SignRequest
@@ -721,7 +803,7 @@ export type SignRequest = Message<"novakms.v1.SignRequest"> & {
  * Use `create(SignRequestSchema)` to create a new message.
  */
 export const SignRequestSchema: GenMessage<SignRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 23);
+  messageDesc(file_novakms_v1_keys, 24);
 
 /**
  * @generated from message novakms.v1.SignResponse
@@ -758,7 +840,7 @@ export type SignResponse = Message<"novakms.v1.SignResponse"> & {
  * Use `create(SignResponseSchema)` to create a new message.
  */
 export const SignResponseSchema: GenMessage<SignResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 24);
+  messageDesc(file_novakms_v1_keys, 25);
 
 /**
  * @generated from message novakms.v1.GetPublicKeyRequest
@@ -780,7 +862,7 @@ export type GetPublicKeyRequest = Message<"novakms.v1.GetPublicKeyRequest"> & {
  * Use `create(GetPublicKeyRequestSchema)` to create a new message.
  */
 export const GetPublicKeyRequestSchema: GenMessage<GetPublicKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 25);
+  messageDesc(file_novakms_v1_keys, 26);
 
 /**
  * @generated from message novakms.v1.GetPublishedKeyRequest
@@ -807,7 +889,7 @@ export type GetPublishedKeyRequest = Message<"novakms.v1.GetPublishedKeyRequest"
  * Use `create(GetPublishedKeyRequestSchema)` to create a new message.
  */
 export const GetPublishedKeyRequestSchema: GenMessage<GetPublishedKeyRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 26);
+  messageDesc(file_novakms_v1_keys, 27);
 
 /**
  * @generated from message novakms.v1.GetPublicKeyResponse
@@ -891,7 +973,7 @@ export type GetPublicKeyResponse = Message<"novakms.v1.GetPublicKeyResponse"> & 
  * Use `create(GetPublicKeyResponseSchema)` to create a new message.
  */
 export const GetPublicKeyResponseSchema: GenMessage<GetPublicKeyResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 27);
+  messageDesc(file_novakms_v1_keys, 28);
 
 /**
  * @generated from message novakms.v1.SecretInfo
@@ -932,7 +1014,7 @@ export type SecretInfo = Message<"novakms.v1.SecretInfo"> & {
  * Use `create(SecretInfoSchema)` to create a new message.
  */
 export const SecretInfoSchema: GenMessage<SecretInfo> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 28);
+  messageDesc(file_novakms_v1_keys, 29);
 
 /**
  * @generated from message novakms.v1.GetSecretRequest
@@ -949,7 +1031,7 @@ export type GetSecretRequest = Message<"novakms.v1.GetSecretRequest"> & {
  * Use `create(GetSecretRequestSchema)` to create a new message.
  */
 export const GetSecretRequestSchema: GenMessage<GetSecretRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 29);
+  messageDesc(file_novakms_v1_keys, 30);
 
 /**
  * @generated from message novakms.v1.GetSecretResponse
@@ -971,7 +1053,7 @@ export type GetSecretResponse = Message<"novakms.v1.GetSecretResponse"> & {
  * Use `create(GetSecretResponseSchema)` to create a new message.
  */
 export const GetSecretResponseSchema: GenMessage<GetSecretResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 30);
+  messageDesc(file_novakms_v1_keys, 31);
 
 /**
  * @generated from message novakms.v1.ListSecretsRequest
@@ -995,7 +1077,7 @@ export type ListSecretsRequest = Message<"novakms.v1.ListSecretsRequest"> & {
  * Use `create(ListSecretsRequestSchema)` to create a new message.
  */
 export const ListSecretsRequestSchema: GenMessage<ListSecretsRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 31);
+  messageDesc(file_novakms_v1_keys, 32);
 
 /**
  * @generated from message novakms.v1.ListSecretsResponse
@@ -1017,7 +1099,50 @@ export type ListSecretsResponse = Message<"novakms.v1.ListSecretsResponse"> & {
  * Use `create(ListSecretsResponseSchema)` to create a new message.
  */
 export const ListSecretsResponseSchema: GenMessage<ListSecretsResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 32);
+  messageDesc(file_novakms_v1_keys, 33);
+
+/**
+ * @generated from message novakms.v1.ProveSignerRequest
+ */
+export type ProveSignerRequest = Message<"novakms.v1.ProveSignerRequest"> & {
+  /**
+   * @generated from field: uint32 generation = 1;
+   */
+  generation: number;
+
+  /**
+   * If not 0, the node refuses this connection's later calls while the caller is registered under another app.
+   *
+   * @generated from field: uint64 app_id = 2;
+   */
+  appId: bigint;
+};
+
+/**
+ * Describes the message novakms.v1.ProveSignerRequest.
+ * Use `create(ProveSignerRequestSchema)` to create a new message.
+ */
+export const ProveSignerRequestSchema: GenMessage<ProveSignerRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 34);
+
+/**
+ * @generated from message novakms.v1.ProveSignerResponse
+ */
+export type ProveSignerResponse = Message<"novakms.v1.ProveSignerResponse"> & {
+  /**
+   * An EIP-712 signature: r, s, v (27 or 28). docs/reference/named-keys.md has its types.
+   *
+   * @generated from field: bytes signature = 1;
+   */
+  signature: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.ProveSignerResponse.
+ * Use `create(ProveSignerResponseSchema)` to create a new message.
+ */
+export const ProveSignerResponseSchema: GenMessage<ProveSignerResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 35);
 
 /**
  * The numbers are inputs of the derivation. The names in comments appear in statements.
@@ -1233,6 +1358,18 @@ export const KeyService: GenService<{
     methodKind: "unary";
     input: typeof ListSecretsRequestSchema;
     output: typeof ListSecretsResponseSchema;
+  },
+  /**
+   * Proves that the node has a generation of the master secret: that generation's statement signer signs the
+   * node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+   * responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+   *
+   * @generated from rpc novakms.v1.KeyService.ProveSigner
+   */
+  proveSigner: {
+    methodKind: "unary";
+    input: typeof ProveSignerRequestSchema;
+    output: typeof ProveSignerResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_novakms_v1_keys, 0);

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Drives the keeper of an application file, and reports on it (app.h). */
+#include "agent/app.h"
+
+#include "base/log.h"
+#include "base/text.h"
+
+/* Only keys that have failed their check, or passed it a minute ago, cause calls. */
+#define REVIEW_MS 1000u
+
+static const struct app_file *file_of(const struct agent_app *app) {
+    return app->upstream->options->app;
+}
+
+static void get_application(Novakms__V1__AgentService_Service *service,
+                            const Novakms__V1__GetApplicationRequest *in,
+                            Novakms__V1__GetApplicationResponse_Closure closure, void *call) {
+    static const struct status missing = {
+        .code = STATUS_FAILED_PRECONDITION,
+        .text = "novakms-agent has no application file: start it with --app FILE. `novakmsctl app "
+                "init` writes the file"
+    };
+    (void)in;
+    const struct app_file *file = file_of((const struct agent_app *)service);
+    if (file == NULL) {
+        rpc_call_fail(rpc_call_from(call), &missing, NULL);
+        return;
+    }
+    Novakms__V1__GetApplicationResponse out = NOVAKMS__V1__GET_APPLICATION_RESPONSE__INIT;
+    out.derive_kdf = file->derive_kdf;
+    out.derive_generation = file->derive_generation;
+    closure(&out, call);
+}
+
+ProtobufCService *agent_app_service(struct agent_app *app) {
+    novakms__v1__agent_service__init(&app->service, NULL);
+    app->service.get_application = get_application;
+    return &app->service.base;
+}
+
+static bool has_started(const struct agent_app *app) {
+    return atomic_load(&app->upstream->memory->has_keys);
+}
+
+static void start_if_complete(const struct agent_app *app) {
+    if (!has_started(app) && keeper_has_all(app->upstream->client)) {
+        atomic_store(&app->upstream->memory->has_keys, true);
+        app->decided_cb();
+    }
+}
+
+void agent_app_resume(struct agent_app *app) {
+    if (file_of(app) != NULL && agent_upstream_is_serving(app->upstream)) {
+        keeper_review(app->upstream->client);
+        start_if_complete(app); /* The file may have no keys. */
+    }
+}
+
+static void review_cb(uv_timer_t *timer) {
+    agent_app_resume(timer->data);
+}
+
+void agent_app_init(struct agent_app *app, uv_loop_t *loop) {
+    (void)uv_timer_init(loop, &app->timer);
+    app->timer.data = app;
+    if (file_of(app) != NULL) {
+        (void)uv_timer_start(&app->timer, review_cb, REVIEW_MS, REVIEW_MS);
+    }
+}
+
+static void note_contradiction(struct agent_app *app, const struct keeper_note *note) {
+    bool *is_warned = &app->is_warned[note->key - file_of(app)->keys];
+    struct app_key corrected;
+    char line[APP_KEY_LINE_BYTES];
+    if (!*is_warned && note->event == KEEPER_BYPASSED) {
+        LOG(WARN, "agent.key",
+            "%s: after a loss of data, its record has another type or generation than the "
+            "application file. This agent uses the file's key; clients without the file use "
+            "another",
+            note->key->name);
+    } else if (!*is_warned) {
+        app_key_correct(note->key, note->record, &corrected);
+        LOG(ERROR, "agent.key",
+            "%s exists with another type or generation than the application file declares. A "
+            "file never changes an existing key, so replace line %zu with: %s",
+            note->key->name, note->key->line, app_key_format(&corrected, line));
+    }
+    *is_warned = true;
+    if (note->event == KEEPER_CONFLICT && !has_started(app)) {
+        atomic_store(&app->upstream->memory->has_conflict, true);
+        app->decided_cb();
+    }
+}
+
+void agent_app_note(void *ctx, const struct keeper_note *note) {
+    struct agent_app *app = ctx;
+    char line[STATUS_TEXT_BYTES];
+    switch (note->event) {
+    case KEEPER_CHECKED:
+        start_if_complete(app);
+        break;
+    case KEEPER_CHANGED:
+        log_line(has_started(app) ? LOG_WARN : LOG_INFO, "agent.key", "%s: %s", note->key->name,
+                 note->text);
+        break;
+    case KEEPER_FAILED:
+        if (strcmp(note->text, app->failure.text) != 0) {
+            status_set(&app->failure, STATUS_UNAVAILABLE, "%s", note->text);
+            LOG_LIMITED(WARN, "agent.key", "waiting for %s",
+                        text_escape(span_str(note->text), line, sizeof(line)));
+        }
+        break;
+    case KEEPER_BYPASSED:
+    case KEEPER_CONFLICT:
+        note_contradiction(app, note);
+        break;
+    }
+}
+
+void agent_app_close(struct agent_app *app) {
+    uv_close((uv_handle_t *)&app->timer, NULL);
+}

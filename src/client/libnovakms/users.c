@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The keys and wallets of an application's users (novakms_app.h). docs/reference/application-file.md defines how an id
+ * becomes a child's context; the SDKs do the same, and tests/vectors/user-ids.json keeps them equal. */
+#define NOVAKMS_USE_DEFAULTS
+#include "base/hex.h"
+#include "crypto/sha256.h"
+#include "formats/public_key.h"
+#include "libnovakms/client.h"
+#include "libnovakms/novakms_app.h"
+
+/* Encoding puts two hex digits after every %. */
+#define HASHED_PREFIX "%%"
+
+static RC write_encoded(struct span id, struct writer *out) {
+    static const uint8_t digits[] = "0123456789ABCDEF";
+    for (size_t i = 0; i < id.len; i++) {
+        const uint8_t c = id.ptr[i];
+        const uint8_t escaped[] = { '%', digits[c >> 4], digits[c & 15] };
+        const bool is_plain = c > ' ' && c <= '~' && c != ':' && c != '#' && c != '%';
+        TRY(is_plain ? write_u8(out, c)
+                     : write_span(out, (struct span){ escaped, sizeof(escaped) }));
+    }
+    return OK;
+}
+
+static RC write_user_key(const char *name, struct span id, struct writer *out, struct status *why) {
+    if (name == NULL || !named_key_is_name(span_str(name))) {
+        return FAIL(why, INVALID, "name: must have " NAMED_KEY_NAME_RULE);
+    }
+    if (id.len == 0) {
+        return FAIL(why, INVALID, "user_id: is empty");
+    }
+    TRY(write_span(out, span_str(name)));
+    TRY(write_u8(out, '#'));
+    const size_t name_len = out->len;
+    if (write_encoded(id, out).err == E_OK) {
+        return OK;
+    }
+    uint8_t hash[SHA256_BYTES];
+    char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
+    TRY(sha256(id, hash));
+    hex_encode((struct span){ hash, sizeof(hash) }, hex);
+    out->len = name_len;
+    TRY(write_span(out, SPAN_LIT(HASHED_PREFIX)));
+    return write_span(out, span_str(hex));
+}
+
+static enum novakms_code report(enum status_code code, const char *text, char *error) {
+    if (error != NULL) {
+        text_copy(text, error, NOVAKMS_TEXT_BYTES);
+    }
+    return (enum novakms_code)code;
+}
+
+enum novakms_code novakms_user_key(const char *name, struct novakms_span user_id,
+                                   char out[NOVAKMS_CHILD_NAME_BYTES],
+                                   char error[NOVAKMS_TEXT_BYTES]) {
+    struct writer w = { (uint8_t *)out, 0, CHILD_NAME_BYTES_MAX };
+    struct status why = { 0 };
+    const struct rc rc = write_user_key(name, (struct span){ user_id.ptr, user_id.len }, &w, &why);
+    status_complete(&why, rc);
+    out[rc.err == E_OK ? w.len : 0] = '\0';
+    return report(why.code, why.text, error);
+}
+
+static void take_wallet(const struct novakms_result *result, struct novakms_wallet *out,
+                        struct status *why) {
+    const struct span key = { result->public_key.ptr, result->public_key.len };
+    struct public_key_texts texts;
+    status_set(why, (enum status_code)result->code, "%s", result->text);
+    if (result->code != NOVAKMS_OK) {
+        return;
+    }
+    if (public_key_format((enum named_key_type)result->key_type, key, &texts).err != E_OK) {
+        status_set(why, STATUS_INTERNAL, "the node's response has a malformed public key");
+        return;
+    }
+    out->version = result->key_version;
+    out->public_key_len = key.len;
+    memcpy(out->public_key, key.ptr, key.len);
+    text_copy(texts.address, out->address, sizeof(out->address));
+}
+
+enum novakms_code novakms_get_wallet(struct novakms *client, const char *name,
+                                     struct novakms_span user_id, struct novakms_wallet *out,
+                                     char error[NOVAKMS_TEXT_BYTES]) {
+    *out = (struct novakms_wallet){ 0 };
+    if (client->hooks == NULL) {
+        return report(STATUS_FAILED_PRECONDITION,
+                      "a wallet needs an application file: open the client with novakms_connect",
+                      error);
+    }
+    const enum novakms_code code = novakms_user_key(name, user_id, out->name, error);
+    if (code != NOVAKMS_OK) {
+        return code;
+    }
+    struct novakms_result *result = NULL;
+    struct status why = { 0 };
+    (void)novakms_get_public_key(client, &(struct novakms_key_version_args){ .name = out->name },
+                                 &result);
+    take_wallet(result, out, &why);
+    novakms_free(&result);
+    return report(why.code, why.text, error);
+}
