@@ -82,9 +82,12 @@ def test_kinds_combine(ctl: Any) -> None:
         assert b"key.created" in ctl(*audit, first, "--kind", second)
 
 
-def test_repeats_that_lose_something_are_refused(ctl: Any) -> None:
-    ctl("restore", "f", "--app-id=1001", "--prefix=a", "--prefix=b", code=USAGE, says="one --prefix")
-    ctl("encrypt", "files", "--associated-data=a", "--associated-data=b", code=USAGE, says="join")
+def test_a_wrappers_default_is_overridden(ctl: Any) -> None:
+    ciphertext = ctl("encrypt", "files", "--associated-data=s3cret", "--associated-data=b", stdin=b"x",
+                     says="--associated-data is repeated")
+    assert ctl("decrypt", "files", "--associated-data=b", stdin=ciphertext) == b"x"
+    ctl("restore", "missing", "--app-id=1001", "--prefix=a", "--prefix=b", code=OTHER,
+        says="--prefix is repeated")
 
 
 def test_other_repeats_keep_the_last_value(ctl: Any, node: Node) -> None:
@@ -96,44 +99,94 @@ def test_other_repeats_keep_the_last_value(ctl: Any, node: Node) -> None:
     assert "--rpc is repeated" in start("nova-kms", "--rpc=a", "--rpc=b", "--version").stderr
 
 
-@pytest.mark.parametrize("name", ["node.key", "app.odyn", "kms.backup", "share-1.age", "share-1.txt",
-                                  "age", "keystore"])
+def kept(file: Path) -> list[bytes]:
+    return [copy.read_bytes() for copy in sorted(file.parent.glob("*.kept-*"))]
+
+
+@pytest.mark.parametrize("name", ["app.odyn", "kms.backup", "share-1.age", "share-1.txt", "age"])
 def test_no_output_replaces_what_cannot_be_made_again(ctl: Any, node: Node, tmp_path: Path,
                                                       name: str) -> None:
     made = {"age": subprocess.check_output("age-keygen"),
-            "keystore": b'{"crypto": {"kdf": "scrypt", "kdfparams": {}}, "version": 3}',
             "app.odyn": b'{"wallet":"0x%s","encryption":"0x%s"}\n' % (b"1" * 64, b"2" * 96)}
-    content = made.get(name) or [*node.dir.glob(name), *RELEASED.rglob(name)][0].read_bytes()
-    (tmp_path / "file").write_bytes(content)
-    (tmp_path / "client.key").symlink_to("file")
+    content = made.get(name) or [*RELEASED.rglob(name)][0].read_bytes()
+    file = tmp_path / name
+    file.write_bytes(content)
+    (tmp_path / "client.key").symlink_to(name)
     for words in (["get", "k"], ["encrypt", "files"], ["sign", "wallet"], ["permit", node.wallet],
                   ["audit"], ["certificate"]):
         out = tmp_path if words == ["certificate"] else tmp_path / "client.key"
         ctl(*words, "--out", out, stdin=bytes(32), code=OTHER, says="not replaced")
-        assert (tmp_path / "file").read_bytes() == content
+    ctl("encrypt", "files", "--out", file, code=OTHER, says="not replaced")
+    assert file.read_bytes() == content and not kept(file)
 
 
-def test_a_token_in_hex_replaces_no_key(ctl: Any, node: Node, tmp_path: Path) -> None:
-    ctl("put", "token", "1" * 64)
-    for _ in range(2):
-        ctl("get", "token", "--out", tmp_path / "token")
-    for name, reason in ("mine", "identity in use"), ("other.txt", "key file"):
-        shutil.copy(node.dir / "app.key", tmp_path / name)
-        ctl("get", "token", "--identity", f"{tmp_path}/./mine", "--out", tmp_path / name, code=OTHER,
-            says=reason)
+def test_no_output_replaces_a_key_in_use(ctl: Any, node: Node, tmp_path: Path) -> None:
+    shutil.copy(node.dir / "app.key", tmp_path / "mine")
+    ctl("get", "k", "--identity", f"{tmp_path}/./mine", "--out", tmp_path / "mine", code=OTHER,
+        says="identity in use")
+    for name in "app.key", "node.key":
+        ctl("get", "k", "--out", node.dir / name, code=OTHER, says="identity in use")
 
 
-def test_an_applications_own_files_are_refreshed(ctl: Any, tmp_path: Path) -> None:
-    file = tmp_path / "file"
-    file.write_bytes(b"SOPS_AGE_KEY=" + subprocess.check_output("age-keygen").splitlines()[-1])
-    ctl("get", "k", "--out", file)
+def test_a_token_is_refreshed_and_each_old_one_is_kept_once(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    for digit, says in ("1", None), ("1", None), ("2", "kept-1"), ("1", "kept-2"), ("3", "kept-1"):
+        ctl("put", "token", digit * 64)
+        ctl("get", "token", "--out", file, says=says)
+        assert file.read_text() == digit * 64
+        file.chmod(0o640)
+    ctl("decrypt", "files", "--out", file, stdin=ctl("encrypt", "files", stdin=b"4" * 64), says="kept-3")
+    assert file.read_text() == "4" * 64 and kept(file) == [b"1" * 64, b"2" * 64, b"3" * 64]
+    assert {path.stat().st_mode & 0o777 for path in tmp_path.iterdir()} == {0o640}
+
+
+def test_what_may_be_a_key_is_kept(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / ("f" * 255)
+    age_key = subprocess.check_output("age-keygen").splitlines()[-1]
     generate = "openssl", "genpkey", "-quiet", "-outform", "DER", "-algorithm"
-    for key in *(subprocess.check_output([*generate, name]) for name in ("ed25519", "rsa")), PEM:
+    keys = [subprocess.check_output([*generate, "ed25519"]), subprocess.check_output([*generate, "rsa"]),
+            b'{"crypto": {"kdf": "scrypt", "kdfparams": {}}, "version": 3}', b"key: " + age_key,
+            [*RELEASED.rglob("share-1.age")][0].read_bytes(), PEM * 999 + b"a", PEM * 999 + b"b"]
+    for key in keys:
         file.write_bytes(key)
-        ctl("get", "k", "--out", file, code=OTHER, says="is a private key")
-    for command in "encrypt", "decrypt":
-        ctl(command, "files", "--file", file, "--out", file)
-    assert file.read_bytes() == PEM
+        ctl("get", "k", "--out", file, says="is kept as")
+        assert file.read_text() == "v"
+    file.write_bytes(b"SOPS_AGE_KEY=" + age_key)
+    ctl("get", "k", "--out", file)
+    assert kept(file) == keys
+
+
+def test_a_link_is_no_copy(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "key"
+    file.write_bytes(PEM)
+    (tmp_path / "key.kept-1").symlink_to("key")
+    (tmp_path / "key.kept-2").hardlink_to(file)
+    (tmp_path / "key.kept-3").symlink_to("missing")
+    (tmp_path / "link").symlink_to("key")
+    ctl("get", "k", "--out", tmp_path / "link", says="key.kept-4")
+    assert file.read_text() == "v" and (tmp_path / "key.kept-4").read_bytes() == PEM
+
+
+def test_a_key_that_cannot_be_copied_stays(ctl: Any, node: Node, tmp_path: Path) -> None:
+    file = tmp_path / "key"
+    file.write_bytes(PEM * 99)
+    # The limit on a file's size leaves room for the new value, but not for the copy.
+    limited = "sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$@"', "sh", harness.program("novakmsctl")
+    done = subprocess.run([*limited, "--dev-dir", node.dir, "get", "k", "--out", file],
+                          capture_output=True, text=True, check=False, env=harness.plain_environment(),
+                          timeout=harness.DEADLINE_S)
+    assert done.returncode == OTHER and "cannot be copied (File too large)" in done.stderr
+    assert file.read_bytes() == PEM * 99 and not kept(file)
+
+
+def test_no_copy_is_left_where_nothing_is_lost(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "file"
+    for key in PEM, b"1" * 64:
+        file.write_bytes(key)
+        for command in "encrypt", "decrypt":
+            ctl(command, "files", "--file", file, "--out", file)
+        ctl("certificate", "--out", tmp_path)
+        assert file.read_bytes() == key and not kept(file)
 
 
 def test_a_rewrap_drops_no_member_of_an_envelope(ctl: Any, tmp_path: Path) -> None:
@@ -144,13 +197,15 @@ def test_a_rewrap_drops_no_member_of_an_envelope(ctl: Any, tmp_path: Path) -> No
     assert file.read_text() == text
 
 
-def test_empty_input_replaces_no_file(ctl: Any, tmp_path: Path) -> None:
-    ctl("encrypt", "files", "--out", tmp_path / "f", says="warning: standard input is empty")
-    before = (tmp_path / "f").read_bytes()
-    assert ctl("decrypt", "files", stdin=before) == b""
-    for words in ["encrypt", "files"], ["sign", "wallet"]:
-        ctl(*words, "--out", tmp_path / "f", code=USAGE, says="not replaced")
-    assert (tmp_path / "f").read_bytes() == before
+def test_empty_input_keeps_the_old_file(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "f"
+    ctl("key", "create", "notes", "--type", "ed25519")
+    ctl("encrypt", "files", "--out", file, stdin=b"x")
+    ctl("encrypt", "files", "--out", file, says="warning: standard input is empty")
+    assert ctl("decrypt", "files", "--file", file) == b""
+    ctl("sign", "notes", "--out", file, says="kept-2")
+    ctl("sign", "notes", "--out", file, says="is empty")
+    assert [ctl("decrypt", "files", stdin=copy) for copy in kept(file)] == [b"x", b""]
 
 
 def test_an_encoded_digest_is_recognized(ctl: Any) -> None:

@@ -71,8 +71,8 @@ struct ctl_command {
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */
     bool is_about_named_key; /* --version never means the program's version. */
     bool shows_public_key;   /* --format may be pem, jwk or address. */
-    bool encrypts;           /* --out may replace a TLS key that is the input. */
-    bool decrypts;           /* --out may replace an age file that is the input. */
+    bool
+        converts_input; /* The input can be recovered from the result, so --out keeps no copy of it. */
 };
 
 struct ctl_group {

@@ -162,7 +162,7 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
     return problem == NULL;
 }
 
-/* Refuses a repeat whose ignored value would leave data unrestored, or a ciphertext unbound. */
+/* Warns of repeated options. Only an option that no release has let scripts repeat may refuse instead. */
 static bool check_repeats(const struct walk *w, const struct ctl_options *out) {
     for (size_t i = 0; i < w->line.option_count; i++) {
         const char *name = w->line.options[i].name;

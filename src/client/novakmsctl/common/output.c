@@ -19,7 +19,6 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/wallet.h"
-#include "novakmsctl/common/overwrite.h"
 
 #define COMPLAINT_BYTES 1024
 /* The largest integer that JSON parsers based on doubles represent exactly. */
@@ -279,6 +278,12 @@ bool ctl_is_standard_output(const char *out) {
 
 enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
                              struct novakms_span bytes, enum ctl_format format) {
+    return ctl_write_file_as(o, out, bytes, format, CTL_CONTENT_RESULT);
+}
+
+enum ctl_exit ctl_write_file_as(const struct ctl_options *o, const char *out,
+                                struct novakms_span bytes, enum ctl_format format,
+                                enum ctl_content what) {
     char buf[PATH_MAX];
     const char *path = ctl_path(out, buf);
     if (ctl_is_standard_output(out)) { /* Replacing the file would lose other output. */
@@ -294,7 +299,7 @@ enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
         return CTL_OTHER;
     }
     struct status why;
-    if (ctl_check_overwrite(o, path, content, &why).err != E_OK) {
+    if (ctl_prepare_overwrite(o, path, content, what, &why).err != E_OK) {
         ctl_complain("%s.", why.text);
         ctl_free(text);
         return CTL_OTHER;

@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "novakmsctl/common/options.h"
+#include "novakmsctl/common/overwrite.h"
 
 /* Writes untrusted text with control characters escaped. */
 void ctl_print_text(FILE *file, const char *text);
@@ -60,6 +61,10 @@ bool ctl_is_standard_output(const char *out);
  * failure the file is unchanged. */
 enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
                              struct novakms_span bytes, enum ctl_format format);
+/* Like ctl_write_file, for content other than CTL_CONTENT_RESULT. */
+enum ctl_exit ctl_write_file_as(const struct ctl_options *o, const char *out,
+                                struct novakms_span bytes, enum ctl_format format,
+                                enum ctl_content what);
 /* Like ctl_write_file, for indented JSON. A value of NULL means that memory is exhausted. */
 enum ctl_exit ctl_json_write_file(const struct ctl_options *o, const char *out,
                                   const json_t *value);

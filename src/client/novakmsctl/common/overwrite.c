@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recognizes the files that no output may replace (overwrite.h). */
+/* Recognizes the files that an output must not destroy (overwrite.h). */
 #include "novakmsctl/common/overwrite.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,21 +16,38 @@
 #include "crypto/eth.h"
 #include "formats/share_text.h"
 #include "novakmsctl/common/command.h"
+#include "novakmsctl/common/keep.h"
 #include "novakmsctl/common/output.h"
 
 /* Only this much of a file is examined. */
 #define START_BYTES SHARE_TEXT_BYTES_MAX
 
-enum kind { ORDINARY, UNREADABLE, BACKUP, SHARE_TEXT, IDENTITY, AGE_FILE, HEX_KEY, TLS_KEY };
+enum kind {
+    UNCHANGED,
+    ORDINARY,
+    UNREADABLE,
+    BACKUP,
+    SHARE,
+    SHARE_TEXT,
+    IDENTITY,
+    AGE_FILE,
+    KEY_FILE,
+    TLS_KEY
+};
 
-static const char *const descriptions[] = {
-    [UNREADABLE] = "cannot be read to check what it is",
-    [BACKUP] = "is a backup",
-    [SHARE_TEXT] = "is the text of a share",
-    [IDENTITY] = "holds a private key",
-    [AGE_FILE] = "may be a share or an encrypted identity",
-    [HEX_KEY] = "looks like a key file",
-    [TLS_KEY] = "is a private key",
+/* An application's own data can have the form of each kind that is not protected. */
+static const struct {
+    const char *description;
+    bool is_protected;
+} kinds[] = {
+    [UNREADABLE] = { "cannot be read to check what it is", true },
+    [BACKUP] = { "is a backup", true },
+    [SHARE] = { "is a share", true },
+    [SHARE_TEXT] = { "is the text of a share", true },
+    [IDENTITY] = { "is an identity", true },
+    [AGE_FILE] = { "may be a share or an encrypted identity", false },
+    [KEY_FILE] = { "looks like a key file", false },
+    [TLS_KEY] = { "holds a private key", false },
 };
 
 static bool is_hex_key(struct span text) {
@@ -41,18 +60,32 @@ static bool is_hex_key(struct span text) {
 }
 
 /* An identity file has its keys on lines of their own. A .env file, which scripts refresh, has NAME=KEY. */
-static bool is_age_identity(struct span text) {
-    while (text.len > 0) {
-        const uint8_t *end = memchr(text.ptr, '\n', text.len);
-        const struct span line = { text.ptr,
-                                   end == NULL ? text.len : (size_t)(end - text.ptr) + 1 };
+static enum kind kind_by_age_keys(struct span text) {
+    enum kind kind = ORDINARY;
+    struct span line = SPAN_EMPTY;
+    while (text_next_line(&text, &line)) {
+        if (span_has_prefix(line, SPAN_LIT("AGE-SECRET-KEY-")) ||
+            span_has_prefix(line, SPAN_LIT("AGE-PLUGIN-"))) {
+            return IDENTITY;
+        }
         if ((text_has_age_key(line) || text_find(line, "AGE-PLUGIN-").len > 0) &&
             text_find(line, "=").len == 0) {
-            return true;
+            kind = KEY_FILE;
         }
-        text = (struct span){ text.ptr + line.len, text.len - line.len };
     }
-    return false;
+    return kind;
+}
+
+/* Recognizes the enclave keys of app.odyn. */
+static bool is_odyn_identity(struct span text) {
+    return span_has_prefix(text, SPAN_LIT("{\"wallet\":\"0x")) &&
+           text_find(text, "\",\"encryption\":\"0x").len > 0;
+}
+
+static bool is_named_like_share(const char *path) {
+    char real[PATH_MAX];
+    const char *slash = realpath(path, real) == NULL ? NULL : strrchr(real, '/');
+    return slash == NULL || fnmatch("share-[0-9]*", slash + 1, 0) == 0;
 }
 
 /* PKCS #8, PKCS #1 and SEC 1 are each a SEQUENCE that begins with the version 0 or 1. */
@@ -64,7 +97,7 @@ static bool is_der_key(struct span der) {
     return version[0] == 0x02 && version[1] == 1 && version[2] <= 1;
 }
 
-static enum kind kind_of(struct span content) {
+static enum kind kind_of(const char *path, struct span content) {
     const struct span text = text_trim(
         (struct span){ content.ptr, content.len < START_BYTES ? content.len : START_BYTES });
     struct share_text share;
@@ -74,11 +107,10 @@ static enum kind kind_of(struct span content) {
     }
     if (span_has_prefix(text, SPAN_LIT("age-encryption.org/")) ||
         span_has_prefix(text, SPAN_LIT("-----BEGIN AGE "))) {
-        return AGE_FILE;
+        return is_named_like_share(path) ? SHARE : AGE_FILE;
     }
-    const bool is_odyn_key = text_find(text, "\"encryption\":\"0x").len > 0; /* As in app.odyn. */
-    const bool is_keystore = text_find(text, "\"kdfparams\"").len > 0; /* Ethereum's version 3. */
-    if (is_odyn_key || is_keystore || is_age_identity(text)) {
+    const enum kind by_age_keys = kind_by_age_keys(text);
+    if (by_age_keys == IDENTITY || is_odyn_identity(text)) {
         return IDENTITY;
     }
     if ((span_has_prefix(text, SPAN_LIT("-----BEGIN ")) ||
@@ -92,10 +124,11 @@ static enum kind kind_of(struct span content) {
     if (share_text_read(text, &share, &why).err == E_OK) {
         return SHARE_TEXT;
     }
-    return is_hex_key(text) ? HEX_KEY : ORDINARY;
+    const bool is_keystore = text_find(text, "\"kdfparams\"").len > 0; /* Ethereum's version 3. */
+    const bool has_odyn_key = text_find(text, "\"encryption\":\"0x").len > 0;
+    return is_keystore || has_odyn_key || is_hex_key(text) ? KEY_FILE : by_age_keys;
 }
 
-/* A file that already has this content counts as ordinary, because nothing is lost. */
 static enum kind kind_at(const char *path, struct span content) {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
@@ -107,7 +140,7 @@ static enum kind kind_at(const char *path, struct span content) {
     enum kind kind = UNREADABLE;
     if (len >= 0) {
         const struct span start = { bytes, (size_t)len };
-        kind = len < START_BYTES && span_equal(start, content) ? ORDINARY : kind_of(start);
+        kind = len < START_BYTES && span_equal(start, content) ? UNCHANGED : kind_of(path, start);
     }
     ctl_free(bytes);
     return kind;
@@ -120,41 +153,66 @@ static bool is_same_file(const char *option, const struct stat *file) {
            other.st_dev == file->st_dev && other.st_ino == file->st_ino;
 }
 
-static bool is_named(const char *path, const char *pattern) {
-    char real[PATH_MAX];
-    const char *slash = realpath(path, real) == NULL ? NULL : strrchr(real, '/');
-    return slash == NULL || fnmatch(pattern, slash + 1, 0) == 0;
-}
-
-/* An application's own data may be a TLS key or an age file. A script that refreshes such a file writes the
- * same kind again, or converts the file in place. A token in hex cannot be told from a wallet's key. */
-static bool is_refresh(const struct ctl_options *o, const char *path, const struct stat *file,
-                       enum kind kind, struct span content) {
-    const bool is_alike = kind_of(content) == kind;
-    const bool is_input = is_same_file(o->file == NULL ? "/dev/stdin" : o->file, file);
-    if (kind == AGE_FILE) {
-        return (is_alike || (is_input && o->command->decrypts)) && !is_named(path, "share-*");
+static bool is_key_in_use(const struct ctl_options *o, const struct stat *file) {
+    static const char *const names[] = { "app.key", "node.key" };
+    char path[PATH_MAX];
+    for (size_t i = 0; o->where.dev_dir != NULL && i < sizeof(names) / sizeof(names[0]); i++) {
+        if (snprintf(path, sizeof(path), "%s/%s", o->where.dev_dir, names[i]) < PATH_MAX &&
+            is_same_file(path, file)) {
+            return true;
+        }
     }
-    return kind == TLS_KEY && (is_alike || (is_input && o->command->encrypts));
+    return is_same_file(o->where.identity, file);
 }
 
-RC ctl_check_overwrite(const struct ctl_options *o, const char *path, struct span content,
-                       struct status *why) {
+/* Returns the reason to keep a copy of a file that is not protected, or NULL. */
+static const char *reason_to_keep(const struct ctl_options *o, const struct stat *file,
+                                  enum kind kind, enum ctl_content what) {
+    if (kind == UNCHANGED || (kind == TLS_KEY && what == CTL_CONTENT_TLS_KEY)) {
+        return NULL;
+    }
+    if (what == CTL_CONTENT_OF_EMPTY_INPUT) {
+        return "gets the result of empty input";
+    }
+    /* A conversion in place loses nothing, and a copy would leave the plaintext beside its ciphertext. */
+    if (o->command->converts_input &&
+        is_same_file(o->file == NULL ? "/dev/stdin" : o->file, file)) {
+        return NULL;
+    }
+    return kinds[kind].description;
+}
+
+RC ctl_prepare_overwrite(const struct ctl_options *o, const char *path, struct span content,
+                         enum ctl_content what, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
+    char kept[PATH_MAX];
     struct stat file;
     if (stat(path, &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) {
         return OK;
     }
-    if (is_same_file(o->where.identity, &file)) {
+    if (is_key_in_use(o, &file)) {
         return FAIL(why, EXISTS,
-                    "%s is the identity in use, so it is not replaced; choose another name",
+                    "%s is an identity in use, so it is not replaced; choose another name",
                     file_shown(path, shown));
     }
     const enum kind kind = kind_at(path, content);
-    if (kind == ORDINARY || is_refresh(o, path, &file, kind, content)) {
+    if (kinds[kind].is_protected) {
+        return FAIL(why, EXISTS,
+                    "%s %s, so it is not replaced; choose another name, or move the file away",
+                    file_shown(path, shown), kinds[kind].description);
+    }
+    const char *reason = reason_to_keep(o, &file, kind, what);
+    if (reason == NULL) {
         return OK;
     }
-    return FAIL(why, EXISTS,
-                "%s %s, so it is not replaced; choose another name, or move the file away",
-                file_shown(path, shown), descriptions[kind]);
+    if (ctl_keep_copy(path, kept).err != E_OK) {
+        return FAIL(
+            why, IO,
+            "%s %s and cannot be copied (%s), so it is not replaced; remove or empty it first",
+            file_shown(path, shown), reason, strerror(errno));
+    }
+    ctl_warn(
+        "warning: %s %s, so its old content is kept as %s. Delete that copy if you do not need it.",
+        file_shown(path, shown), reason, kept);
+    return OK;
 }

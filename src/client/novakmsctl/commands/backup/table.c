@@ -43,7 +43,7 @@ static const struct ctl_option_use backup_options[] = {
 static const struct ctl_option_use restore_options[] = {
     { .name = "app-id",
       .help = "Restore only this application's keys, in a cluster that serves data." },
-    { .name = "prefix", .instead_of_repeating = "run it once for each prefix" },
+    { .name = "prefix" },
     { .name = "key-format", .help = "How KEY and --prefix are read. Default raw." },
     { .name = "salvage" },
     { .name = "yes" },

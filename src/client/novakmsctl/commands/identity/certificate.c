@@ -108,14 +108,14 @@ static void read_name(const mbedtls_x509_crt *crt, struct facts *out) {
     }
 }
 
-/* Checks all files before any is written. An earlier client.key in PEM may be replaced. */
+/* Checks all files before any is written. An earlier client.key is replaced without a copy. */
 static RC check_files(const struct ctl_options *o, const char *dir, struct status *why) {
     static const char *const names[] = { "client.key", "client.crt", "server.crt" };
     char path[PATH_MAX];
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (snprintf(path, sizeof(path), "%s/%s", dir, names[i]) < PATH_MAX) {
-            TRY(ctl_check_overwrite(o, path, span_str(i == 0 ? "-----BEGIN PRIVATE KEY-----" : ""),
-                                    why));
+            TRY(ctl_prepare_overwrite(o, path, SPAN_EMPTY,
+                                      i == 0 ? CTL_CONTENT_TLS_KEY : CTL_CONTENT_RESULT, why));
         }
     }
     return OK;

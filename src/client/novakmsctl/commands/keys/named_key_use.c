@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that pass standard input through a named key: sign, encrypt, decrypt and rewrap. */
 #include <ctype.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -22,6 +21,7 @@
 struct inputs {
     struct novakms_span data; /* Decoded, and owned. */
     enum ctl_format format;   /* From which data was decoded. */
+    enum ctl_content content; /* Of the result. */
     struct novakms_span associated_data;
     struct ctl_input associated_file;
 };
@@ -63,21 +63,6 @@ static bool decode_ciphertext(struct ctl_input *input, struct inputs *in) {
     return true;
 }
 
-/* Empty input usually means that the command before the pipe has failed. */
-static bool allow_empty(const struct ctl_options *o, const char *source) {
-    char path[PATH_MAX];
-    struct stat file;
-    if (o->out != NULL && !ctl_is_standard_output(o->out) &&
-        stat(ctl_path(o->out, path), &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0) {
-        ctl_complain("%s is empty, so %s is not replaced. If the input is meant to be empty, "
-                     "remove that file first.",
-                     source, o->out);
-        return false;
-    }
-    ctl_warn("warning: %s is empty.", source);
-    return true;
-}
-
 static bool read_data(const struct ctl_options *o, const char *purpose, struct inputs *in) {
     const bool is_ciphertext = o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP;
     in->format =
@@ -99,9 +84,15 @@ static bool read_data(const struct ctl_options *o, const char *purpose, struct i
     if (is_ciphertext) {
         return decode_ciphertext(&input, in);
     }
-    return ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, in->format,
-                         &in->data) &&
-           (in->data.len > 0 || allow_empty(o, input.name));
+    if (!ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, in->format,
+                       &in->data)) {
+        return false;
+    }
+    if (in->data.len == 0) { /* Usually the command before the pipe has failed. */
+        ctl_warn("warning: %s is empty.", input.name);
+        in->content = CTL_CONTENT_OF_EMPTY_INPUT;
+    }
+    return true;
 }
 
 /* Reads the data and the associated data. purpose names the data in messages. Returns the exit code. */
@@ -151,12 +142,12 @@ static json_t *output_json(const struct ctl_options *o, const struct output *out
             : NULL);
 }
 
-static enum ctl_exit write_output(const struct ctl_options *o, const struct output *out,
-                                  const struct novakms_result *result) {
+static enum ctl_exit write_output(const struct ctl_options *o, const struct inputs *in,
+                                  const struct output *out, const struct novakms_result *result) {
     const enum ctl_format format = ctl_format_or(o->format, out->format);
     enum ctl_exit code = CTL_DONE;
     if (o->out != NULL) {
-        code = ctl_write_file(o, o->out, out->bytes, format);
+        code = ctl_write_file_as(o, o->out, out->bytes, format, in->content);
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, out->bytes, format);
     }
@@ -190,7 +181,7 @@ enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
         }
         out.bytes = (struct novakms_span){ der.ptr, der.len };
     }
-    return write_output(o, &out, result);
+    return write_output(o, &in, &out, result);
 }
 
 enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client) {
@@ -206,7 +197,7 @@ enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client) {
     if (novakms_encrypt(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
-    return write_output(o, &(struct output){ "ciphertext", result->bytes, CTL_FORMAT_BASE64 },
+    return write_output(o, &in, &(struct output){ "ciphertext", result->bytes, CTL_FORMAT_BASE64 },
                         result);
 }
 
@@ -224,7 +215,8 @@ enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client) {
     if (novakms_decrypt(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
-    return write_output(o, &(struct output){ "plaintext", result->bytes, CTL_FORMAT_RAW }, result);
+    return write_output(o, &in, &(struct output){ "plaintext", result->bytes, CTL_FORMAT_RAW },
+                        result);
 }
 
 enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client) {
@@ -241,5 +233,5 @@ enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client) {
         return ctl_report(result);
     }
     /* The same format, so that whatever read the old ciphertext reads the new one. */
-    return write_output(o, &(struct output){ "ciphertext", result->bytes, in.format }, result);
+    return write_output(o, &in, &(struct output){ "ciphertext", result->bytes, in.format }, result);
 }
