@@ -7,10 +7,8 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "libnovakms/children.h"
 #include "libnovakms/client.h"
-#include "libnovakms/idempotency.h"
-#include "libnovakms/raw.h"
+#include "libnovakms/older.h"
 
 /* ---- The end of a call ---- */
 
@@ -38,16 +36,10 @@ static struct client_result *take_result(struct client_call *call) {
     return r;
 }
 
-static void set_failure(struct novakms_result *result, const struct status *why) {
-    result->code = (enum novakms_code)why->code;
-    result->reason = why->reason;
-    text_copy(why->text, result->text, sizeof(result->text));
-}
-
 /* Takes the call's result and sets it to the error in why. */
 static struct novakms_result *failed_result(struct client_call *call, const struct status *why) {
     struct novakms_result *result = &take_result(call)->public;
-    set_failure(result, why);
+    client_result_fail(result, why);
     result->maybe_executed = call->maybe_executed;
     return result;
 }
@@ -95,7 +87,7 @@ static void cut_answer(const struct client_call *call, struct novakms_result *re
         cut.stamp = *highest;
     }
     *result = cut; /* The old contents are freed with the arena. */
-    set_failure(result, &why);
+    client_result_fail(result, &why);
 }
 
 static struct novakms_result *read_answer(struct client_call *call,
@@ -121,15 +113,6 @@ static struct novakms_result *read_checked(struct client_call *call,
     return rc.err == E_OK ? read_answer(call, message) : failed_result(call, &why);
 }
 
-/* A node's response can leave the outcome open too. An error with a timestamp means that the write
- * was made. UNKNOWN and DEADLINE_EXCEEDED without a timestamp mean that it may still take effect. */
-static bool is_maybe_executed(const struct rpc_outcome *outcome) {
-    enum status_code code = outcome->status.code;
-    return outcome->executed == RPC_MAYBE_EXECUTED ||
-           (outcome->executed == RPC_ANSWERED &&
-            (code == STATUS_UNKNOWN || code == STATUS_DEADLINE_EXCEEDED || outcome->has_stamp));
-}
-
 static struct novakms_result *read_failure(struct client_call *call,
                                            const struct rpc_outcome *outcome) {
     struct novakms_result *result = failed_result(call, &outcome->status);
@@ -146,7 +129,6 @@ static struct novakms_result *read_failure(struct client_call *call,
     result->retry_after_ms = outcome->retry_after_ms;
     result->may_miss = outcome->may_miss;
     result->stamp = stamp;
-    result->maybe_executed = call->maybe_executed || (!call->is_read && is_maybe_executed(outcome));
     return result;
 }
 
@@ -157,10 +139,10 @@ static bool has_time(const struct client_call *call) {
 static struct client_try failed_try(const struct client_call *call,
                                     const struct rpc_outcome *outcome) {
     return (struct client_try){
-        /* A server that has not passed its screening cannot decide that the caller is refused. */
-        .code = outcome->is_unscreened ? STATUS_UNAUTHENTICATED : outcome->status.code,
+        .code = outcome->status.code,
         .executed = outcome->executed,
-        .is_refusal = outcome->is_refusal,
+        .refusal = outcome->refusal,
+        .reason = outcome->status.reason,
         .is_read = call->is_read,
         .is_idempotent = call->is_idempotent,
         .has_stamp = outcome->has_stamp,
@@ -194,7 +176,7 @@ static size_t pick(struct client_call *call) {
 }
 
 /* Chooses the server for the next attempt. Returns false if there is none. */
-static bool choose_next(struct client_call *call, enum client_next next, bool is_unscreened) {
+static bool choose_next(struct client_call *call, enum client_next next, bool is_rejection) {
     const struct novakms *client = call->client;
     if (next == CLIENT_NEXT_NONE) {
         return false;
@@ -202,9 +184,9 @@ static bool choose_next(struct client_call *call, enum client_next next, bool is
     call->again_mask &= ~(1u << call->server_idx);
     call->again_mask |= next == CLIENT_NEXT_ANY ? 1u << call->server_idx : 0;
     /* A skipped node must not cost the accepted ones their retries. */
-    call->attempt_count -= is_unscreened ? 1 : 0;
+    call->attempt_count -= is_rejection ? 1 : 0;
     size_t idx = pick(call);
-    if (idx == NOVAKMS_SERVER_COUNT_MAX && is_unscreened &&
+    if (idx == NOVAKMS_SERVER_COUNT_MAX && is_rejection &&
         call->attempt_count < client->attempt_count_max) {
         idx = client_servers_pick(client, call->server_idx + 1, ~call->again_mask);
     }
@@ -217,31 +199,23 @@ static bool choose_next(struct client_call *call, enum client_next next, bool is
 }
 
 /* A rejected server may have registered since the list was read, so refresh it once per call. */
-static bool should_read_list(struct client_call *call, enum client_next next) {
-    bool should = next != CLIENT_NEXT_NONE && call->is_unauthenticated &&
-                  call->client->members.is_outdated && !call->has_waited;
-    call->has_waited = call->has_waited || should;
-    return should;
+static bool should_read_list(const struct client_call *call, enum client_next next) {
+    return next != CLIENT_NEXT_NONE && call->rejection[0] != '\0' &&
+           call->client->members.is_outdated && !call->has_waited;
 }
 
-/* Returns true if an earlier error from an accepted node takes precedence over this outcome. */
-static bool hides_response(const struct client_call *call, const struct rpc_outcome *outcome) {
-    bool is_declined = outcome->status.code == STATUS_UNAVAILABLE && !is_maybe_executed(outcome);
-    bool is_pending = call->said.reason == REASON_CHAIN_CHECK_PENDING;
-    return call->has_response && (outcome->is_untrusted || (is_declined && is_pending));
+/* Before another round of attempts, whose errors replace those of this one. */
+static void forget_failures(struct client_call *call) {
+    call->rank = call->rank == CLIENT_RANK_UNDECIDED ? call->rank : CLIENT_RANK_NONE;
+    call->rejection[0] = '\0';
 }
 
-/* Chooses the error to report. Callers retry a pending chain check, so it is kept if the next node
- * is unavailable. Any response or refusal is more informative than a failed connection. */
-static struct novakms_result *last_failure(struct client_call *call,
-                                           const struct rpc_outcome *outcome) {
-    struct rpc_outcome told = *outcome;
-    bool is_unreached = outcome->executed == RPC_NOT_EXECUTED && !outcome->is_refusal &&
-                        outcome->status.code == STATUS_UNAVAILABLE;
-    if ((is_unreached && call->said.code != STATUS_OK) || hides_response(call, outcome)) {
-        told.status = call->said;
+/* Returns the failure to report. An unreachable server makes it retryable, but a rejected one may explain it. */
+static struct novakms_result *last_failure(struct client_call *call) {
+    if (call->rank == CLIENT_RANK_UNREACHED && call->rejection[0] != '\0') {
+        status_lead(&call->failure.status, "%s; and ", call->rejection);
     }
-    return read_failure(call, &told);
+    return read_failure(call, &call->failure);
 }
 
 /* An older node only says that it has no such method. Says what that means and what to do. */
@@ -253,39 +227,47 @@ static void explain_unimplemented(const struct client_call *call, struct rpc_out
     }
 }
 
-static void on_failure(struct client_call *call, const struct rpc_outcome *outcome) {
-    struct rpc_outcome failure = *outcome; /* A copy: the next attempt may change the channel. */
-    if (call->is_cancelled) {              /* Cancelled between the failure and its delivery. */
-        status_set(&failure.status, STATUS_CANCELLED, "the call was cancelled");
-        tell(call, read_failure(call, &failure));
-        return;
+/* Copies the outcome, because the next attempt may change the channel. */
+static void note_failure(struct client_call *call, const struct client_try *failed,
+                         const struct rpc_outcome *outcome) {
+    const enum client_rank rank = client_policy_rank(failed);
+    call->maybe_executed = call->maybe_executed || client_try_may_have_written(failed);
+    if (rank >= call->rank) {
+        call->rank = rank;
+        call->failure = *outcome;
+        explain_unimplemented(call, &call->failure);
     }
-    const struct client_try failed = failed_try(call, outcome);
-    enum client_next next = has_time(call) ? client_policy_next(&failed) : CLIENT_NEXT_NONE;
-    explain_unimplemented(call, &failure);
-    if (call->is_idempotent && is_maybe_executed(outcome)) {
-        call->maybe_executed = true;
-    }
-    if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
-        call->is_unauthenticated = failure.status.code == STATUS_UNAUTHENTICATED;
-        call->said = hides_response(call, outcome) ? call->said : failure.status;
-        call->has_response = call->has_response || !outcome->is_untrusted;
+    if (rank == CLIENT_RANK_REJECTED) {
+        text_copy(outcome->status.text, call->rejection, sizeof(call->rejection));
     }
     if (is_slow(call, outcome)) {
         call->slow_mask |= 1u << call->server_idx;
         call->head_start_count++;
     }
-    if (choose_next(call, next, outcome->is_unscreened)) {
-        if (attempt(call, &failure.status).err != E_OK) {
-            tell(call, read_failure(call, &failure));
+}
+
+static void on_failure(struct client_call *call, const struct rpc_outcome *outcome) {
+    const struct client_try failed = failed_try(call, outcome);
+    const enum client_next next = has_time(call) ? client_policy_next(&failed) : CLIENT_NEXT_NONE;
+    struct status why = { 0 };
+    note_failure(call, &failed, outcome);
+    if (call->is_cancelled) { /* Possibly between the failure and its delivery. */
+        status_set(&call->failure.status, STATUS_CANCELLED, "the call was cancelled");
+        tell(call, read_failure(call, &call->failure));
+    } else if (choose_next(call, next, client_try_is_rejection(&failed))) {
+        if (attempt(call, &why).err != E_OK) {
+            tell(call, failed_result(call, &why));
         }
     } else if (should_read_list(call, next)) {
+        call->has_waited = true;
+        forget_failures(call);
         wait_for_list(call);
-    } else if (call->is_hooked && outcome->executed == RPC_ANSWERED && has_time(call) &&
-               call->client->hooks->retries(call, &failure.status)) {
+    } else if (call->is_hooked && failed.executed == RPC_ANSWERED && has_time(call) &&
+               call->client->hooks->retries(call, &call->failure.status)) {
+        forget_failures(call);
         admit(call);
     } else {
-        tell(call, last_failure(call, &failure));
+        tell(call, last_failure(call));
     }
 }
 
@@ -293,7 +275,8 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
 static void choose_preferred(const struct client_call *call, const struct rpc_outcome *outcome) {
     struct novakms *client = call->client;
     client->servers[call->server_idx].is_unreached =
-        outcome->executed == RPC_NOT_EXECUTED && (!outcome->is_refusal || outcome->is_unscreened) &&
+        outcome->executed == RPC_NOT_EXECUTED &&
+        (outcome->refusal == RPC_NOT_REFUSED || outcome->refusal == RPC_REFUSED_IN_SCREENING) &&
         outcome->status.code != STATUS_CANCELLED;
     if (outcome->executed == RPC_ANSWERED && outcome->status.code != STATUS_UNAVAILABLE) {
         client->preferred_idx = call->server_idx;
@@ -308,22 +291,14 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
     const struct rpc_outcome *outcome =
         rpc_channel_outcome(call->client->servers[call->server_idx].channel);
     call->channel_call_id = 0;
-    if (message != NULL && !client_generations_match(call->request, message)) {
-        /* An older node has ignored the field. The channel wipes its response. */
-        static const struct rpc_outcome ignored = {
-            .status = { .code = STATUS_UNIMPLEMENTED,
-                        .text = "it did not use the requested generation" },
-            .executed = RPC_ANSWERED,
-        };
-        on_failure(call, &ignored);
-        return;
-    }
-    if (message == NULL && client_child_is_unsupported(call->request, &outcome->status)) {
-        static const struct rpc_outcome refused = {
-            .status = { .code = STATUS_UNIMPLEMENTED, .text = "it has no child keys" },
-            .executed = RPC_ANSWERED,
-        };
-        on_failure(call, &refused);
+    /* A cancelled call's request may be gone. */
+    const char *lack = call->is_cancelled && message == NULL
+                           ? NULL
+                           : client_older_lack(call->request, message, &outcome->status);
+    if (lack != NULL) { /* The channel wipes a response. */
+        struct rpc_outcome older = { .executed = RPC_ANSWERED };
+        status_set(&older.status, STATUS_UNIMPLEMENTED, "%s", lack);
+        on_failure(call, &older);
         return;
     }
     choose_preferred(call, outcome);
@@ -516,8 +491,6 @@ void client_wake_hooks(struct novakms *client) {
 static void admit(struct client_call *call) {
     struct status why = { 0 };
     call->attempt_count = 0;
-    call->has_response = false;
-    call->said.code = STATUS_OK;
     struct rc rc = call->is_hooked ? call->client->hooks->admit(call, &why) : OK;
     if (rc.err == E_AGAIN) {
         call->wait = CLIENT_WAITS_FOR_HOOKS;
@@ -541,146 +514,11 @@ void client_call_release(struct client_call *call, const struct status *failure)
     }
 }
 
-/* ---- Starting, cancelling, waiting ---- */
-
-/* Checks the arguments and builds the request. */
-static RC prepare(struct client_call *call, const void *args, struct status *why) {
-    const struct novakms *client = call->client;
-    if (call->op.needs_identity && !client->identity.exists) {
-        status_set(why, STATUS_UNAUTHENTICATED, "%s needs an identity, and the client has none",
-                   call->op.method);
-        return ERR(DENIED);
-    }
-    const char *problem = NULL;
-    if (call->request == NULL) {
-        call->request = call->op.build(&call->arena, args, &problem);
-    }
-    if (problem != NULL) {
-        status_set(why, STATUS_INVALID_ARGUMENT, "%s", problem);
-        return ERR(INVALID);
-    }
-    if (call->request == NULL) {
-        status_set(why, STATUS_RESOURCE_EXHAUSTED,
-                   "the request does not fit into memory; at most %zu bytes are allowed",
-                   CLIENT_REQUEST_BYTES_MAX);
-        return ERR(NOMEM);
-    }
-    const enum client_idempotency level = client_idempotency_of(call->op.service, call->op.method);
-    call->is_read = level == CLIENT_NO_SIDE_EFFECTS;
-    call->is_idempotent = level == CLIENT_IDEMPOTENT || client_key_is_idempotent(call->request);
-    return OK;
-}
-
-/* Returns NULL if memory is exhausted or the client is closing. */
-static struct client_call *add_call(struct novakms *client, const struct client_op *op,
-                                    uint32_t timeout_ms, void *data, novakms_result_cb result_cb) {
-    if (client->is_closing) {
-        return NULL;
-    }
-    const bool is_hooked = client->hooks != NULL && client->hooks->service == op->service;
-    struct client_call *call =
-        calloc(1, sizeof(*call) + (is_hooked ? client->hooks->call_bytes : 0));
-    struct client_result *result = client_result_make();
-    if (call == NULL || result == NULL) {
-        free(call);
-        free(result);
-        return NULL;
-    }
-    call->result = result;
-    call->is_hooked = is_hooked;
-    uv_update_time(client->loop);
-    arena_init(&call->arena, CLIENT_REQUEST_BYTES_MAX);
-    call->id = ++client->last_id;
-    call->client = client;
-    call->op = *op;
-    call->data = data;
-    call->result_cb = result_cb;
-    timeout_ms = timeout_ms == 0 ? client->timeout_ms : timeout_ms;
-    timeout_ms = timeout_ms > NOVAKMS_TIMEOUT_MAX_MS ? NOVAKMS_TIMEOUT_MAX_MS : timeout_ms;
-    call->deadline_at_ms = clock_mono_ms() + timeout_ms;
-    DL_APPEND(client->calls, call);
-    return call;
-}
-
-/* The call may be gone after it. */
-static void launch(struct client_call *call, const void *args) {
-    UNFILLED struct status why;
-    if (prepare(call, args, &why).err == E_OK) {
-        admit(call);
-    } else {
-        tell_later(call, &why);
-    }
-}
-
-uint64_t client_start(struct novakms *client, const struct client_op *op, const void *args,
-                      void *data, novakms_result_cb result_cb) {
-    static const struct novakms_plain_args plain = { 0 };
-    args = args == NULL ? &plain : args;
-    uint32_t timeout_ms = 0;
-    memcpy(&timeout_ms, (const char *)args + op->timeout_offset, sizeof(timeout_ms));
-    struct client_call *call = add_call(client, op, timeout_ms, data, result_cb);
-    if (call == NULL) {
-        return 0;
-    }
-    uint64_t id = call->id;
-    launch(call, args);
-    return id;
-}
-
-RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
-                  novakms_result_cb result_cb) {
-    const struct client_op *known = client_op_find(raw->service, raw->method);
-    const struct client_op op =
-        known != NULL ? *known : client_op_generic(raw->service, raw->method);
-    struct client_call *call = add_call(client, &op, raw->timeout_ms, data, result_cb);
-    ENSURE(call != NULL, NOMEM);
-    call->request = (ProtobufCMessage *)(uintptr_t)raw->request;
-    call->is_hooked = call->is_hooked && !raw->skips_hooks;
-    client_order_keep_given(call);
-    *id = call->id;
-    launch(call, NULL);
-    return OK;
-}
-
-void novakms_cancel(struct novakms *client, uint64_t id) {
-    struct client_call *call = NULL;
-    DL_SEARCH_SCALAR(client->calls, call, id, id);
-    if (call != NULL && call->wait != CLIENT_WAITS_NOT) {
+void client_call_cancel(struct client_call *call) {
+    if (call->wait != CLIENT_WAITS_NOT) {
         cancel_waiting(call);
-    } else if (call != NULL && call->channel_call_id != 0) {
+    } else if (call->channel_call_id != 0) {
         call->is_cancelled = true;
-        rpc_channel_cancel(client->servers[call->server_idx].channel, call->channel_call_id);
+        rpc_channel_cancel(call->client->servers[call->server_idx].channel, call->channel_call_id);
     }
-}
-
-static void keep_result(void *data, struct novakms_result *result) {
-    *(struct novakms_result **)data = result;
-}
-
-enum novakms_code client_wait(struct novakms *client, const struct client_op *op, const void *args,
-                              struct novakms_result **out) {
-    *out = NULL;
-    if (!client->owns_loop || client->is_running) {
-        struct client_result *r = client_result_make();
-        *out = client_result_nomem();
-        if (r != NULL) {
-            struct status why;
-            status_set(&why, STATUS_FAILED_PRECONDITION,
-                       "blocking calls need a client with a private loop and cannot be made in a "
-                       "callback; use the _start functions");
-            set_failure(&r->public, &why);
-            *out = &r->public;
-        }
-        return (*out)->code;
-    }
-    client->is_running = true;
-    (void)uv_run(client->loop, UV_RUN_NOWAIT); /* Handle input that arrived since the last call. */
-    if (client_start(client, op, args, out, keep_result) == 0) {
-        *out = client_result_nomem();
-    }
-    while (*out == NULL) {
-        (void)uv_run(client->loop, UV_RUN_ONCE);
-    }
-    client->is_running = false;
-    return (*out)->code;
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Private definitions of libnovakms (novakms.h). A client has one RPC channel per server, retries
- * calls across them, and converts generated messages to the public structs. One thread. */
+ * calls across them, and converts generated messages to the public structs. One thread.
+ *
+ * Each file calls only those before it: result.c, order.c, credential.c, servers.c, dev.c, call.c, start.c, the tables
+ * of calls (ops.c, key_ops.c), raw.c, client.c. */
 #pragma once
 
 #include <uv.h>
@@ -11,6 +14,7 @@
 #include "identity/keyfile.h"
 #include "libnovakms/members.h"
 #include "libnovakms/novakms.h"
+#include "libnovakms/policy.h"
 #include "libnovakms/screen.h"
 #include "net/proxy.h"
 #include "novakms/v1/frame.pb-c.h"
@@ -135,6 +139,8 @@ struct client_result {
 struct client_result *client_result_make(void);
 /* Returns a static "out of memory" result, which novakms_free accepts. */
 struct novakms_result *client_result_nomem(void);
+/* Sets the result's code, reason and message. */
+void client_result_fail(struct novakms_result *result, const struct status *why);
 /* Copies bytes into the result. Returns false if memory is exhausted. */
 bool client_result_copy(struct client_result *r, struct novakms_span *out, const uint8_t *bytes,
                         size_t len);
@@ -188,18 +194,12 @@ extern const struct client_op client_op_nodes;
 /* Returns the op for a method, or NULL. */
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method);
-/* Returns an op for forwarding a method that has none, made from its descriptor (raw.c). */
-struct client_op client_op_generic(const ProtobufCServiceDescriptor *service, const char *method);
-/* Returns false if the response has a key of another generation than the request names. */
-bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMessage *response);
 
 /* ---- The calls for named keys and secrets (key_ops.c) ---- */
 
 /* The part of client_op_find for KeyService and PublicKeyService. */
 const struct client_op *client_key_op_find(const ProtobufCServiceDescriptor *service,
                                            const char *method);
-/* Returns true for a RotateKey with from_version, which is idempotent although its method is not. */
-bool client_key_is_idempotent(const ProtobufCMessage *request);
 
 /* ---- A client (client.c) and its calls in progress (call.c) ---- */
 
@@ -228,7 +228,7 @@ struct client_call {
     bool is_cancelled;
     bool is_read;        /* Has no effect, so it is always safe to retry. */
     bool is_idempotent;  /* A write that is retried even after an unknown outcome. */
-    bool maybe_executed; /* An earlier attempt of such a write had an unknown outcome. */
+    bool maybe_executed; /* An attempt of a write had an unknown outcome. */
     bool has_waited;     /* Already waited for a new list after rejecting a server. */
     uint32_t attempt_count;
     size_t rotated_count; /* Members that the rotation has passed since the first attempt. */
@@ -238,10 +238,9 @@ struct client_call {
     uint32_t head_start_count;
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */
-    struct status said;  /* The most informative error response or refusal so far. */
-    bool has_response;   /* An accepted node has sent an error response or a refusal. */
-    /* The last refusal or response was UNAUTHENTICATED, whether or not `said` holds it. */
-    bool is_unauthenticated;
+    enum client_rank rank;
+    struct rpc_outcome failure;         /* The one to report, unless rank is CLIENT_RANK_NONE. */
+    char rejection[NOVAKMS_TEXT_BYTES]; /* Why a server was last rejected, or empty. */
     size_t server_idx;
     uint64_t channel_call_id;     /* 0: on no channel. */
     struct novakms_result *ready; /* A result to deliver in the next loop iteration. */
@@ -314,6 +313,7 @@ struct novakms {
     /* References that keep io open: channels, a read of the member list, and the client itself
      * until it is closed. */
     size_t hold_count;
+    void (*release_cb)(void *client); /* Gives up one of them. */
 
     struct novakms_stamp seen;  /* The highest timestamp in any response. */
     struct novakms_stamp wrote; /* The highest timestamp of this client's writes. */
@@ -331,11 +331,21 @@ struct novakms {
     novakms_close_cb close_cb;
 };
 
+struct client_forwarded {
+    struct client_op op;
+    const ProtobufCMessage *request;
+    uint32_t timeout_ms;
+    bool skips_hooks;
+};
+
 /* Creates or renews the credential if it is due, and passes it to the channels. */
 RC client_refresh(struct novakms *client, struct status *why);
 /* Starts a call, like the public novakms_*_start functions. */
 uint64_t client_start(struct novakms *client, const struct client_op *op, const void *args,
                       void *data, novakms_result_cb result_cb);
+/* Like client_start, for raw.h's client_forward. */
+RC client_start_request(struct novakms *client, const struct client_forwarded *forwarded,
+                        uint64_t *id, void *data, novakms_result_cb result_cb);
 /* Makes a call and waits for it. */
 enum novakms_code client_wait(struct novakms *client, const struct client_op *op, const void *args,
                               struct novakms_result **out);
@@ -355,14 +365,14 @@ enum novakms_code client_wait(struct novakms *client, const struct client_op *op
 void client_tell_ready(struct novakms *client);
 /* Resumes the calls that were waiting for the member list. */
 void client_resume(struct novakms *client);
-/* Admits a call that waits for the hooks again, or ends it with `failure` unless that is NULL. */
+/* Admits a call that is on no channel, or ends it with `failure` in the next loop iteration unless that is NULL. */
 void client_call_release(struct client_call *call, const struct status *failure);
 /* Schedules the hooks' `work`. */
 void client_wake_hooks(struct novakms *client);
 /* Gives the calls that wait a ready result of CANCELLED. */
 void client_cancel_waiting(struct novakms *client);
-/* Decrements hold_count, and closes io at zero. */
-void client_release(struct novakms *client);
+/* Cancels a call; its result is delivered later. */
+void client_call_cancel(struct client_call *call);
 
 /* ---- The order of its calls (order.c) ---- */
 

@@ -178,12 +178,13 @@ static void take_step(struct keeper *k, enum step step) {
     static const struct status nomem = { .code = STATUS_RESOURCE_EXHAUSTED,
                                          .text = "out of memory" };
     k->check.step = step;
-    const struct client_raw raw = { .service = &novakms__v1__key_service__descriptor,
-                                    .method = ask(k),
-                                    .request = &k->check.request.base,
-                                    .skips_hooks = true };
+    const struct client_forwarded call = {
+        .op = *client_key_op_find(&novakms__v1__key_service__descriptor, ask(k)),
+        .request = &k->check.request.base,
+        .skips_hooks = true,
+    };
     uint64_t id = 0;
-    if (client_forward(k->client, &raw, &id, k, result_cb).err != E_OK) {
+    if (client_start_request(k->client, &call, &id, k, result_cb).err != E_OK) {
         fail_check(k, &nomem);
     }
 }

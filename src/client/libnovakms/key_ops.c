@@ -226,11 +226,6 @@ static ProtobufCMessage *build_batch(struct arena *arena, const void *in, const 
     return &m->base;
 }
 
-bool client_key_is_idempotent(const ProtobufCMessage *request) {
-    return request->descriptor == &novakms__v1__rotate_key_request__descriptor &&
-           ((const Novakms__V1__RotateKeyRequest *)request)->from_version != 0;
-}
-
 /* ---- Responses ---- */
 
 /* Fails the call, so that a program never gets OK without the fields that the header promises. Returns

@@ -285,29 +285,6 @@ static bool read_derive(struct client_result *r, const ProtobufCMessage *in,
     return take(r, &r->public.bytes, m->key);
 }
 
-static bool batch_matches(const Novakms__V1__BatchDeriveRequest *in,
-                          const Novakms__V1__BatchDeriveResponse *out) {
-    for (size_t i = 0; i < in->n_items && i < out->n_items; i++) {
-        const Novakms__V1__BatchDeriveItem *item = out->items[i];
-        const bool has_failed =
-            item->status != NULL && item->status->code != 0 && item->key.len == 0;
-        if (!has_failed && item->generation != in->items[i]->generation) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMessage *response) {
-    if (response->descriptor == &novakms__v1__derive_response__descriptor) {
-        return ((const Novakms__V1__DeriveResponse *)response)->generation ==
-               ((const Novakms__V1__DeriveRequest *)request)->generation;
-    }
-    return response->descriptor != &novakms__v1__batch_derive_response__descriptor ||
-           batch_matches((const Novakms__V1__BatchDeriveRequest *)request,
-                         (const Novakms__V1__BatchDeriveResponse *)response);
-}
-
 static bool read_put(struct client_result *r, const ProtobufCMessage *in,
                      struct novakms_stamp *highest) {
     const Novakms__V1__PutResponse *m = (const Novakms__V1__PutResponse *)in;

@@ -16,6 +16,49 @@ static bool is_safe(const struct client_try *failed) {
            (is_declined(failed) && !failed->has_stamp);
 }
 
+/* The registry decides about callers, and all nodes read the same one. */
+static bool is_caller_refused(const struct client_try *failed) {
+    return failed->refusal == RPC_REFUSED_BY_SERVER && failed->code == STATUS_PERMISSION_DENIED;
+}
+
+bool client_try_is_rejection(const struct client_try *failed) {
+    return failed->refusal == RPC_REFUSED_IN_HANDSHAKE ||
+           failed->refusal == RPC_REFUSED_IN_SCREENING;
+}
+
+/* An error with a timestamp means that the write was made. A node's UNKNOWN and DEADLINE_EXCEEDED mean that it may
+ * still take effect. */
+bool client_try_may_have_written(const struct client_try *failed) {
+    const bool is_open = failed->code == STATUS_UNKNOWN ||
+                         failed->code == STATUS_DEADLINE_EXCEEDED || failed->has_stamp;
+    return !failed->is_read && (failed->executed == RPC_MAYBE_EXECUTED ||
+                                (failed->executed == RPC_ANSWERED && is_open));
+}
+
+enum client_rank client_policy_rank(const struct client_try *failed) {
+    const bool is_transient =
+        failed->code == STATUS_UNAVAILABLE || failed->code == STATUS_DEADLINE_EXCEEDED;
+    if (client_try_is_rejection(failed)) {
+        return CLIENT_RANK_REJECTED;
+    }
+    if (failed->code != STATUS_CANCELLED && client_try_may_have_written(failed)) {
+        return CLIENT_RANK_UNDECIDED;
+    }
+    if (failed->refusal == RPC_REFUSED_BY_SERVER) {
+        return is_caller_refused(failed) ? CLIENT_RANK_FINAL : CLIENT_RANK_DECLINED;
+    }
+    if (!is_declined(failed)) {
+        const bool is_sent = failed->executed != RPC_NOT_EXECUTED;
+        return !is_transient ? CLIENT_RANK_FINAL
+                             : (is_sent ? CLIENT_RANK_SILENT : CLIENT_RANK_UNREACHED);
+    }
+    if (failed->code == STATUS_UNIMPLEMENTED) {
+        return CLIENT_RANK_TOO_OLD;
+    }
+    return failed->reason == REASON_CHAIN_CHECK_PENDING ? CLIENT_RANK_PENDING
+                                                        : CLIENT_RANK_DECLINED;
+}
+
 enum client_next client_policy_next(const struct client_try *failed) {
     if (!is_safe(failed)) {
         return CLIENT_NEXT_NONE;
@@ -23,9 +66,8 @@ enum client_next client_policy_next(const struct client_try *failed) {
     if (failed->is_cut || is_declined(failed)) {
         return CLIENT_NEXT_ELSEWHERE;
     }
-    if (failed->is_refusal) {
-        /* The registry decides about callers, and all nodes read the same one. */
-        return failed->code == STATUS_PERMISSION_DENIED ? CLIENT_NEXT_NONE : CLIENT_NEXT_ELSEWHERE;
+    if (failed->refusal != RPC_NOT_REFUSED) {
+        return is_caller_refused(failed) ? CLIENT_NEXT_NONE : CLIENT_NEXT_ELSEWHERE;
     }
     const bool is_undecided = failed->is_idempotent && failed->code == STATUS_UNKNOWN;
     return failed->code == STATUS_UNAVAILABLE || is_undecided ? CLIENT_NEXT_ANY : CLIENT_NEXT_NONE;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client's retry policy: which failures are retried, where and with what timeout, and when the
- * member list is refreshed. Pure functions; thread-safe. */
+/* The client's retry policy: which failures are retried, where and with what timeout, which one a failed call
+ * reports, and when the member list is refreshed. Pure functions; thread-safe. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,7 +15,8 @@
 struct client_try {
     enum status_code code;
     enum rpc_executed executed;
-    bool is_refusal;    /* Either side refused the connection. */
+    enum rpc_refusal refusal;
+    enum status_reason reason;
     bool is_read;       /* The call changes nothing. */
     bool is_idempotent; /* The call is a write that may be executed twice. */
     bool has_stamp;     /* The error carries a timestamp: a write was made, whatever the code. */
@@ -34,6 +35,27 @@ enum client_next {
  * the method, a server whose identity was rejected, or an idempotent write's UNKNOWN. A node's decision
  * about the call or the caller is final. */
 enum client_next client_policy_next(const struct client_try *failed);
+
+/* Returns true if the client has not accepted the server, so that nothing which it said counts. */
+bool client_try_is_rejection(const struct client_try *failed);
+/* Returns true if the attempt is a write that has taken effect, or still may. */
+bool client_try_may_have_written(const struct client_try *failed);
+
+/* How much a failed attempt tells the caller, in ascending order. */
+enum client_rank {
+    CLIENT_RANK_NONE,
+    CLIENT_RANK_REJECTED,  /* Anybody may have run that server. */
+    CLIENT_RANK_UNREACHED, /* It may be a node that returns, or one of the many that have exited. */
+    CLIENT_RANK_TOO_OLD,   /* A node lacks the method. */
+    CLIENT_RANK_SILENT,    /* A node took the request, and then hung or disconnected. */
+    CLIENT_RANK_DECLINED,  /* A node has said why it cannot take the call now. */
+    CLIENT_RANK_PENDING, /* A node is checking the caller on chain, and will take the call soon. */
+    CLIENT_RANK_UNDECIDED, /* A write's outcome is unknown. */
+    CLIENT_RANK_FINAL,     /* A node's decision, a cancellation, or a fault of the client. */
+};
+
+/* A failed call reports the attempt with the highest rank, and the latest of several. */
+enum client_rank client_policy_rank(const struct client_try *failed);
 
 /* The shortest attempt. Attempts are limited so that a hung node cannot use up a call's time. */
 #define CLIENT_TRY_MS_MIN 1000u

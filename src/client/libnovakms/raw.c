@@ -82,7 +82,8 @@ static bool read_order(struct client_result *r, const ProtobufCMessage *answer,
     return true;
 }
 
-struct client_op client_op_generic(const ProtobufCServiceDescriptor *service, const char *method) {
+/* An op for a method that has none, made from its descriptor. */
+static struct client_op generic_op(const ProtobufCServiceDescriptor *service, const char *method) {
     const ProtobufCMethodDescriptor *found =
         protobuf_c_service_descriptor_get_method_by_name(service, method);
     ASSERT(found != NULL);
@@ -90,6 +91,16 @@ struct client_op client_op_generic(const ProtobufCServiceDescriptor *service, co
     op.wrote_offset = stamp_offset(found->input, "wrote");
     op.seen_offset = op.wrote_offset == 0 ? 0 : stamp_offset(found->input, "seen");
     return op;
+}
+
+RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
+                  novakms_result_cb result_cb) {
+    const struct client_op *known = client_op_find(raw->service, raw->method);
+    const struct client_forwarded forwarded = { known != NULL
+                                                    ? *known
+                                                    : generic_op(raw->service, raw->method),
+                                                raw->request, raw->timeout_ms, false };
+    return client_start_request(client, &forwarded, id, data, result_cb);
 }
 
 enum status_reason client_channel_reason(const struct novakms *client) {

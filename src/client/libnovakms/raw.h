@@ -13,7 +13,6 @@ struct client_raw {
     const char *method;
     const ProtobufCMessage *request;
     uint32_t timeout_ms; /* 0: the client's. */
-    bool skips_hooks;    /* For the hooks' own client_forward. */
 };
 
 /* A blocking call. Always sets *out, whose `bytes` are the packed response. Retries and

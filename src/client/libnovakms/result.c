@@ -35,6 +35,12 @@ void novakms_free(struct novakms_result **result) {
     free(r);
 }
 
+void client_result_fail(struct novakms_result *result, const struct status *why) {
+    result->code = (enum novakms_code)why->code;
+    result->reason = why->reason;
+    text_copy(why->text, result->text, sizeof(result->text));
+}
+
 bool client_result_copy(struct client_result *r, struct novakms_span *out, const uint8_t *bytes,
                         size_t len) {
     *out = (struct novakms_span){ NULL, 0 };

@@ -11,10 +11,6 @@
 
 _Static_assert(NOVAKMS_SERVER_COUNT_MAX <= 32, "a mask of servers has 32 bits");
 
-static void on_channel_closed(void *ctx) {
-    client_release(ctx);
-}
-
 /* ---- Adding and removing ---- */
 
 static struct client_server *find(struct novakms *client, const char *target) {
@@ -57,7 +53,7 @@ static RC start(struct novakms *client, struct client_server *server, const char
 
 static void stop(struct novakms *client, struct client_server *server) {
     struct rpc_channel *channel = server->channel; /* Its closures still look at server->channel. */
-    rpc_channel_close(&channel, client, on_channel_closed);
+    rpc_channel_close(&channel, client, client->release_cb);
     server->channel = NULL;
     server->is_listed = false;
 }

@@ -64,7 +64,7 @@ struct rpc_screen_request {
  * *why. They must not call the channel. */
 struct rpc_screen {
     /* Runs after each handshake. */
-    RC (*begin)
+    RC(*begin)
     (void *ctx, const struct wallet *wallet, struct rpc_screen_request *next, struct status *why);
     RC(*judge)
     (void *ctx, const struct rpc_screening *got, struct rpc_screen_request *next,
@@ -149,14 +149,18 @@ enum rpc_executed {
     RPC_ANSWERED        /* The server responded. */
 };
 
+/* Whether a whole connection was refused, and by whom. */
+enum rpc_refusal {
+    RPC_NOT_REFUSED,
+    RPC_REFUSED_BY_SERVER,    /* With a goaway, after the server had been accepted. */
+    RPC_REFUSED_IN_HANDSHAKE, /* This side has rejected the server's wallet. */
+    RPC_REFUSED_IN_SCREENING, /* By either side. The status may be the unscreened server's. */
+};
+
 struct rpc_outcome {
     struct status status; /* OK if there is a response. */
     enum rpc_executed executed;
-    /* The whole connection was refused: by the server's goaway, or because the server's identity
-     * was rejected. */
-    bool is_refusal;
-    bool is_untrusted;       /* The refusal ended the TLS handshake or the screening. */
-    bool is_unscreened;      /* The refusal ended the screening. */
+    enum rpc_refusal refusal;
     uint32_t retry_after_ms; /* As ErrorDetails (frame.proto). */
     bool may_miss;
     bool has_stamp;

@@ -192,8 +192,6 @@ static void open_for_calls(struct channel_link *link) {
 static void fail_screening(struct channel_link *link, const struct rpc_outcome *outcome) {
     link->screen_by_ms = 0;
     link->screen_failure = *outcome;
-    link->screen_failure.is_untrusted = outcome->is_refusal;
-    link->screen_failure.is_unscreened = outcome->is_refusal;
     net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
 }
 
@@ -220,7 +218,8 @@ static void screen(struct channel_link *link, const struct rpc_screening *got) {
     const struct wallet *wallet = &tls_peer(net_conn_tls(link->conn))->wallet;
     uint8_t request[RPC_SCREEN_REQUEST_BYTES_MAX] = { 0 };
     struct rpc_screen_request next = { .packed = { request, 0, sizeof(request) } };
-    struct rpc_outcome refusal = { .executed = RPC_NOT_EXECUTED, .is_refusal = true };
+    struct rpc_outcome refusal = { .executed = RPC_NOT_EXECUTED,
+                                   .refusal = RPC_REFUSED_IN_SCREENING };
     link->screen_by_ms = 0;
     struct rc rc = got == NULL ? cfg->screen->begin(cfg->screen_ctx, wallet, &next, &refusal.status)
                                : cfg->screen->judge(cfg->screen_ctx, got, &next, &refusal.status);
@@ -298,7 +297,7 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
         const struct status why = outcome.status; /* Applies to this connection only. */
         describe_failure(&outcome, c, "no new calls on the connection to", why.text);
     } else {
-        outcome.is_refusal = true;
+        outcome.refusal = link->is_open ? RPC_REFUSED_BY_SERVER : RPC_REFUSED_IN_SCREENING;
         if (outcome.status.code == STATUS_INVALID_ARGUMENT) {
             /* Our frame was invalid, not the caller's request. */
             outcome.status.code = STATUS_INTERNAL;
@@ -310,7 +309,7 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
     }
     channel_link_drain(link);
     end_calls_above(link, goaway->last_call_id, &outcome);
-    if (outcome.is_refusal) {
+    if (outcome.refusal != RPC_NOT_REFUSED) {
         c->ops->connect_failed(c, &outcome);
     } else {
         c->ops->want_link(c);
@@ -403,8 +402,7 @@ static struct rpc_outcome failure_before_open(const struct channel_link *link) {
     if (link->screen_failure.status.code != STATUS_OK) {
         outcome = link->screen_failure;
     } else if (peer_why != NULL && peer_why->code != STATUS_OK) {
-        outcome.is_refusal = true;
-        outcome.is_untrusted = true;
+        outcome.refusal = RPC_REFUSED_IN_HANDSHAKE;
         status_set(&outcome.status, STATUS_UNAUTHENTICATED, "the server at %s is refused: %s",
                    link->channel->target_text, peer_why->text);
     } else {

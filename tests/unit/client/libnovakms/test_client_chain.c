@@ -346,6 +346,37 @@ static void test_node_with_a_new_wallet(void **state) {
     close_chain_world(w);
 }
 
+static void decline_on_second(const struct scripted_request *r) {
+    const struct world *w = net_io_loop(net_conn_io(r->conn))->data;
+    if (w->servers[0].request_count == 0) {
+        scripted_fail(r, STATUS_UNAVAILABLE, "not ready", NULL);
+    } else {
+        scripted_fail(r, STATUS_UNIMPLEMENTED, "too old", NULL);
+    }
+}
+
+/* The error of a node that has left meanwhile must not hide that of the node which has joined. */
+static void test_list_is_refreshed_after_an_error_and_a_rejection(void **state) {
+    (void)state;
+    struct world *w = make_chain_world();
+    char urls[2][64];
+    url_of(&w->servers[0], urls[0]);
+    url_of(&w->servers[1], urls[1]);
+    struct fake_instance *old[] = { add_node(1, FIRST_SEED + 7, urls[0]),
+                                    add_node(2, FIRST_SEED + 1, urls[1]) };
+    open_with(w, chain_cfg());
+    w->answer = decline_on_second;
+    get_fails(w, NOVAKMS_UNAVAILABLE, "not ready");
+    fake_lock(live.fake);
+    old[0]->facts.status = AUTH_INSTANCE_STOPPED;
+    old[1]->facts.status = AUTH_INSTANCE_STOPPED;
+    fake_unlock(live.fake);
+    (void)add_node(3, FIRST_SEED, urls[0]);
+    age_list(w, 2 * CLIENT_LIST_RECENT_MS);
+    get_fails(w, NOVAKMS_UNIMPLEMENTED, "too old");
+    close_chain_world(w);
+}
+
 /* ---- Change ---- */
 
 static void test_stopped_node_is_not_called(void **state) {
@@ -655,6 +686,7 @@ int main(void) {
         cmocka_unit_test(test_impostor_gets_nothing),
         cmocka_unit_test(test_named_server),
         cmocka_unit_test(test_node_with_a_new_wallet),
+        cmocka_unit_test(test_list_is_refreshed_after_an_error_and_a_rejection),
         cmocka_unit_test(test_stopped_node_is_not_called),
         cmocka_unit_test(test_node_leaves_under_a_call),
         cmocka_unit_test(test_list_is_read_beside_a_call),

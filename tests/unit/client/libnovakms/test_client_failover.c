@@ -327,7 +327,7 @@ static void test_rate_limit_is_reported(void **state) {
 #define SOME_MEASUREMENT "0x" ATTESTATION_AWS_ROOT_HEX
 
 static bool is_screening(const struct scripted_request *r) {
-    return strcmp(r->method, client_screen_ops.method) == 0;
+    return strcmp(r->method, "novakms.v1.NodeService/GetAttestation") == 0;
 }
 
 /* Gives a document only to a request without a nonce. */

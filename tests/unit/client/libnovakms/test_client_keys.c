@@ -111,7 +111,7 @@ static struct retry {
     { "disable_lost_then_refused",
       disable,
       { LOST, STATUS_UNIMPLEMENTED },
-      NOVAKMS_UNIMPLEMENTED,
+      NOVAKMS_UNAVAILABLE,
       2,
       true },
     { "rotate_lost", rotate, { LOST, STATUS_OK }, NOVAKMS_UNAVAILABLE, 1, true },

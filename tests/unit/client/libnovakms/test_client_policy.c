@@ -29,17 +29,21 @@ static struct next_row {
       { STATUS_UNIMPLEMENTED, RPC_ANSWERED, .is_read = false },
       CLIENT_NEXT_ELSEWHERE },
     { "server_refused",
-      { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .is_refusal = true },
+      { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_HANDSHAKE },
       CLIENT_NEXT_ELSEWHERE },
     { "server_full",
-      { STATUS_RESOURCE_EXHAUSTED, RPC_NOT_EXECUTED, .is_refusal = true },
+      { STATUS_RESOURCE_EXHAUSTED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_BY_SERVER },
       CLIENT_NEXT_ELSEWHERE },
     { "caller_refused",
-      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .is_refusal = true },
+      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_BY_SERVER },
       CLIENT_NEXT_NONE },
     { "caller_refused_read",
-      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .is_refusal = true, .is_read = true },
+      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_BY_SERVER,
+        .is_read = true },
       CLIENT_NEXT_NONE },
+    { "caller_refused_by_an_unscreened_server",
+      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_SCREENING },
+      CLIENT_NEXT_ELSEWHERE },
     { "caller_denied",
       { STATUS_PERMISSION_DENIED, RPC_ANSWERED, .is_read = true },
       CLIENT_NEXT_NONE },
@@ -76,7 +80,8 @@ static void test_writes_are_safe(void **state) {
         for (unsigned bits = 0; bits < 4; bits++) {
             struct client_try failed = { .code = (enum status_code)code,
                                          .executed = RPC_MAYBE_EXECUTED,
-                                         .is_refusal = (bits & 1) != 0,
+                                         .refusal = (bits & 1) != 0 ? RPC_REFUSED_BY_SERVER
+                                                                    : RPC_NOT_REFUSED,
                                          .is_cut = (bits & 2) != 0 };
             assert_int_equal(client_policy_next(&failed), CLIENT_NEXT_NONE);
             failed.executed = RPC_ANSWERED;
@@ -85,6 +90,71 @@ static void test_writes_are_safe(void **state) {
             }
             failed.has_stamp = true;
             assert_int_equal(client_policy_next(&failed), CLIENT_NEXT_NONE);
+        }
+    }
+}
+
+/* ---- Which failure is reported ---- */
+
+/* Every kind of failure. One with a higher level is reported instead of one with a lower level. */
+static const struct {
+    const char *name;
+    unsigned level;
+    struct client_try failed;
+} failures[] = {
+    { "another wallet",
+      1,
+      { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_HANDSHAKE } },
+    { "other code",
+      1,
+      { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_SCREENING } },
+    { "an unscreened denial",
+      1,
+      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_SCREENING } },
+    { "an unscreened pending check",
+      1,
+      { STATUS_UNAVAILABLE, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_SCREENING,
+        .reason = REASON_CHAIN_CHECK_PENDING } },
+    { "no connection", 2, { STATUS_UNAVAILABLE, RPC_NOT_EXECUTED, .is_read = false } },
+    { "no connection in time", 2, { STATUS_DEADLINE_EXCEEDED, RPC_NOT_EXECUTED, .is_cut = true } },
+    { "an older node", 3, { STATUS_UNIMPLEMENTED, RPC_ANSWERED, .is_read = false } },
+    { "a dropped read", 4, { STATUS_UNAVAILABLE, RPC_MAYBE_EXECUTED, .is_read = true } },
+    { "a hung read", 4, { STATUS_DEADLINE_EXCEEDED, RPC_MAYBE_EXECUTED, .is_read = true } },
+    { "a read that the node gave up",
+      4,
+      { STATUS_DEADLINE_EXCEEDED, RPC_ANSWERED, .is_read = true } },
+    { "not ready", 5, { STATUS_UNAVAILABLE, RPC_ANSWERED, .reason = REASON_NOT_READY } },
+    { "too many connections",
+      5,
+      { STATUS_RESOURCE_EXHAUSTED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_BY_SERVER } },
+    { "a pending check",
+      6,
+      { STATUS_UNAVAILABLE, RPC_ANSWERED, .reason = REASON_CHAIN_CHECK_PENDING } },
+    { "a dropped write", 7, { STATUS_UNAVAILABLE, RPC_MAYBE_EXECUTED, .is_read = false } },
+    { "an undecided write", 7, { STATUS_UNKNOWN, RPC_ANSWERED, .is_idempotent = true } },
+    { "a write without its quorum", 7, { STATUS_UNAVAILABLE, RPC_ANSWERED, .has_stamp = true } },
+    { "no such key", 8, { STATUS_NOT_FOUND, RPC_ANSWERED, .is_read = true, .has_stamp = true } },
+    { "a failed condition",
+      8,
+      { STATUS_FAILED_PRECONDITION, RPC_ANSWERED, .is_idempotent = true } },
+    { "the rate limit", 8, { STATUS_RESOURCE_EXHAUSTED, RPC_ANSWERED, .is_read = true } },
+    { "a refused caller",
+      8,
+      { STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_BY_SERVER } },
+    { "no memory", 8, { STATUS_RESOURCE_EXHAUSTED, RPC_NOT_EXECUTED, .is_read = true } },
+    { "a cancelled write", 8, { STATUS_CANCELLED, RPC_MAYBE_EXECUTED, .is_read = false } },
+};
+#define FAILURE_COUNT (sizeof(failures) / sizeof(failures[0]))
+
+static void test_ranks_of_all_pairs(void **state) {
+    (void)state;
+    for (size_t i = 0; i < FAILURE_COUNT * FAILURE_COUNT; i++) {
+        const size_t first = i / FAILURE_COUNT;
+        const size_t second = i % FAILURE_COUNT;
+        const bool is_replaced = client_policy_rank(&failures[second].failed) >=
+                                 client_policy_rank(&failures[first].failed);
+        if (is_replaced != (failures[second].level >= failures[first].level)) {
+            fail_msg("%s, then %s", failures[first].name, failures[second].name);
         }
     }
 }
@@ -175,6 +245,7 @@ int main(void) {
     struct CMUnitTest tests[3 + TEST_ROWS(next_rows) + TEST_ROWS(list_rows)] = {
         cmocka_unit_test(test_writes_are_safe),
         cmocka_unit_test(test_try_ms),
+        cmocka_unit_test(test_ranks_of_all_pairs),
         cmocka_unit_test(test_head_start),
     };
     size_t count = 3;

@@ -180,6 +180,63 @@ static void test_untrusted_server_hides_no_goaway(void **state) {
     expect_error_of_trusted_server(FIRST_SEED + 1, true);
 }
 
+/* Returns a world of two servers, of which the client accepts only that one. */
+static struct world *open_trusting(size_t idx) {
+    struct world *w = make_world(2);
+    char text[WALLET_TEXT_BYTES];
+    const struct wallet trusted = wallet_of((uint8_t)(FIRST_SEED + idx));
+    open_with_wallets(w, wallet_format(&trusted, text));
+    return w;
+}
+
+static void test_unreachable_node_beside_an_untrusted_server_is_retryable(void **state) {
+    (void)state;
+    for (size_t idx = 0; idx < 2; idx++) {
+        struct world *w = open_trusting(idx);
+        scripted_stop_listening(&w->servers[idx]);
+        struct novakms_result *r = get_key(w);
+        assert_result(r, NOVAKMS_UNAVAILABLE);
+        assert_non_null(strstr(r->text, "is not the one expected; and cannot connect"));
+        novakms_free(&r);
+        close_world(w);
+    }
+}
+
+static void drop_first_request(const struct scripted_request *r) {
+    const struct world *w = net_io_loop(net_conn_io(r->conn))->data;
+    if (w->servers[0].request_count == 1) {
+        net_conn_close(r->conn, OK, NULL);
+    } else {
+        answer_value(r);
+    }
+}
+
+static void test_untrusted_server_ends_no_retries(void **state) {
+    (void)state;
+    struct world *w = open_trusting(0);
+    w->answer = drop_first_request;
+    struct novakms_result *r = get_key(w);
+    assert_result(r, NOVAKMS_OK);
+    novakms_free(&r);
+    close_world(w);
+}
+
+static void fail_as_busy(const struct scripted_request *r) {
+    const novakms_v1_ErrorDetails details = { .retry_after_ms = 250 };
+    scripted_fail(r, STATUS_UNAVAILABLE, "busy", &details);
+}
+
+static void test_kept_error_keeps_its_details(void **state) {
+    (void)state;
+    struct world *w = open_trusting(0);
+    w->answer = fail_as_busy;
+    struct novakms_result *r = get_key(w);
+    assert_string_equal(r->text, "busy");
+    assert_int_equal(r->retry_after_ms, 250);
+    novakms_free(&r);
+    close_world(w);
+}
+
 static void fail_as_pending_then_starting(const struct scripted_request *r) {
     static bool was_called;
     const char *text = was_called ? "still starting" : "the app's owner is being checked on chain";
@@ -564,6 +621,9 @@ int main(void) {
         cmocka_unit_test(test_next_server_when_untrusted),
         cmocka_unit_test(test_untrusted_server_hides_no_response),
         cmocka_unit_test(test_untrusted_server_hides_no_goaway),
+        cmocka_unit_test(test_unreachable_node_beside_an_untrusted_server_is_retryable),
+        cmocka_unit_test(test_untrusted_server_ends_no_retries),
+        cmocka_unit_test(test_kept_error_keeps_its_details),
         cmocka_unit_test(test_unready_node_hides_no_pending_check),
         cmocka_unit_test(test_pending_check_hides_no_unknown_outcome),
         cmocka_unit_test(test_refused_caller),

@@ -138,7 +138,7 @@ static void test_error_details(void **state) {
     assert_true(a.outcome.has_stamp);
     assert_int_equal(a.outcome.stamp.hlc, 99);
     assert_int_equal(a.outcome.stamp.writer[0], 7);
-    assert_false(a.outcome.is_refusal);
+    assert_int_equal(a.outcome.refusal, RPC_NOT_REFUSED);
     close_world(w);
 }
 

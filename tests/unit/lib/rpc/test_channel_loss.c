@@ -95,7 +95,7 @@ static void test_wrong_server(void **state) {
     struct answer a;
     get_and_wait(w, &a, "k");
     assert_failed(&a, STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED);
-    assert_true(a.outcome.is_refusal);
+    assert_int_equal(a.outcome.refusal, RPC_REFUSED_IN_HANDSHAKE);
     assert_non_null(strstr(a.outcome.status.text, "not a member"));
     assert_int_equal(w->check_count, 1);
     RUN_UNTIL(w, w->server.closed_count == 1);
@@ -223,7 +223,7 @@ static void test_orderly_goaway(void **state) {
     scripted_goaway(w->server.conns[0], w->server.requests[0].call_id, STATUS_OK, "");
     RUN_UNTIL(w, above.count > 0);
     assert_failed(&above, STATUS_UNAVAILABLE, RPC_NOT_EXECUTED);
-    assert_false(above.outcome.is_refusal);
+    assert_int_equal(above.outcome.refusal, RPC_NOT_REFUSED);
     assert_int_equal(kept.count, 0);
     w->server.is_echoing = true;
     struct answer later;
@@ -250,7 +250,7 @@ static void test_refusing_goaway(void **state) {
     struct answer a;
     get_and_wait(w, &a, "k");
     assert_failed(&a, STATUS_PERMISSION_DENIED, RPC_NOT_EXECUTED);
-    assert_true(a.outcome.is_refusal);
+    assert_int_equal(a.outcome.refusal, RPC_REFUSED_BY_SERVER);
     assert_string_equal(a.outcome.status.text, "wallet is not registered");
     assert_int_equal(w->server.request_count, 0);
     w->server.on_open = NULL;

@@ -78,6 +78,9 @@ static const char *failure_of(const struct ctl_node *node) {
     if (node->rotation.message != NULL) {
         return "sent a malformed response";
     }
+    if (node->rotation.code == NOVAKMS_UNAUTHENTICATED) {
+        return "is not accepted as a node of this cluster";
+    }
     return node->rotation.code == NOVAKMS_UNIMPLEMENTED ? "runs a release that cannot rotate"
                                                         : "does not respond";
 }
