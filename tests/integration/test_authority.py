@@ -3,6 +3,7 @@
 with `world` are one story on one cluster with approval on."""
 import contextlib
 import hashlib
+import hmac
 import json
 import os
 import pathlib
@@ -16,6 +17,7 @@ import pytest
 
 import child_keys
 from approvals import Custodians, Intruder, call, ctl
+from chain import Helios
 from cluster import Cluster
 from devnet_base import http
 from devnet_chain import KMS_APP_ID
@@ -38,6 +40,15 @@ class Rotated(World):
 
     def state(self) -> Any:
         return call(self.cluster, 1, "RotationService/GetRotation")
+
+    def text(self, secret: bytes, generation: int, number: int) -> str:
+        """Returns the text of a share that equals its secret. It has no lineage and no tag."""
+        net, digest = self.cluster.net.state, hashlib.sha256(secret).hexdigest()
+        return (f"chain: 84532\nKMSRegistry: {net['kms_registry']}\n"
+                f"secret-keccak256: {self.hash.hex()}\nKMSGenerations: {net['kms_generations']}\n"
+                f"generation: {generation}\ngeneration-keccak256: {keccak256(secret).hex()}\n"
+                f"number: {number}\nneeded: 2\ncount: 2\n"
+                f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
 
 
 @pytest.fixture(scope="module", name="world")
@@ -142,16 +153,8 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     net.append_generation(3, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
     eventually("the node switches", lambda: world.state().newest_generation == 3, every_s=0.2)
 
-    def text_of(number: int) -> str:
-        digest = hashlib.sha256(secret).hexdigest()
-        return (f"chain: 84532\nKMSRegistry: {net.state['kms_registry']}\n"
-                f"secret-keccak256: {world.hash.hex()}\nKMSGenerations: {net.state['kms_generations']}\n"
-                f"generation: 2\ngeneration-keccak256: {keccak256(secret).hex()}\n"
-                f"number: {number}\nneeded: 2\ncount: 2\n"
-                f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
-
     def give(number: int, custodian: int = 0, confirmed: int = 3) -> None:
-        text, nonce = text_of(number), b""
+        text, nonce = world.text(secret, 2, number), b""
         if custodian:
             nonce = world.custodians.decrypt(custodian, call(
                 cluster, 1, "RecoveryService/GetChallenge",
@@ -173,11 +176,13 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     eventually("that entry is read", lambda: world.state().entry_count == 4, every_s=0.2)
     assert "add --confirm-generation" in user.give(*pinned, "--without-text", code=4).stderr
     command("--skip", "4")
-    (user.shares / "share-2.txt").write_text(text_of(2))
+    (user.shares / "share-2.txt").write_text(world.text(secret, 2, 2))
     for words in (), ("--switch-branch",), ("--confirm-generation", world.newest.hex()):
         assert "add --confirm-generation" in user.give(*pinned, *words, code=4).stderr
     with fails(FAILED_PRECONDITION, "This node may be deceived"):
         give(2, custodian=2, confirmed=1)
+    with fails(FAILED_PRECONDITION, "This node may be deceived"):
+        give(1, custodian=1, confirmed=0)  # The custodian's earlier confirmation still counts.
     assert world.state().detached_generation == 0
     user.give(*pinned, "--confirm-generation", entry["hash"])
     assert world.state().detached_generation == 2
@@ -197,10 +202,52 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     assert decrypt("cards@2").plaintext == b"forged"
 
 
+def test_a_share_of_a_higher_generation_on_another_branch_needs_a_confirmation(
+        world: Rotated, tmp_path: pathlib.Path) -> None:
+    """The node uses generation 3, and has skipped 4. It misses 5, but reports only 6, a child of 3."""
+    net, user = world.cluster.net, User(world, tmp_path, 2)
+    user.shares.mkdir()
+    newest = call(world.cluster, 1, "RecoveryService/GetRecovery").generations.newest_hash
+    secret = os.urandom(32)
+    for number, parent in (5, world.hash), (6, newest):
+        net.append_generation(number, *("0x" + word.hex() for word in (
+            os.urandom(32), parent, os.urandom(32))))
+    eventually("the entries are read", lambda: world.state().entry_count == 6, every_s=0.2)
+    subprocess.run(["age", "-r", world.custodians.recipients[2], "-o", user.shares / "share-2.age"],
+                   input=secret, check=True)
+
+    def give(generation: int, parent: bytes, *words: str, has_tag: bool = True, code: int = 0) -> str:
+        lineage = {generation: parent} | ({3: world.newest, 1: world.hash} if parent == newest else {})
+        text = world.text(secret, generation, 2) + "".join(
+            f"parent-of-{child}: {older.hex()} {'0' * 64}\n" for child, older in lineage.items())
+        tag = hmac.new(secret, f"nova-kms:share-text:1\n{text}".encode(), "sha256").hexdigest()
+        (user.shares / "share-2.txt").write_text(f"{text}text-tag: {tag}\n" if has_tag else text)
+        done = user.give("--measurement", world.measurement(1), *words, code=code)
+        return done.stderr if code else done.stdout
+
+    for generation in 4, 5, 7:  # The last was prepared, and never appended.
+        assert "add --confirm-generation" in give(generation, world.hash, code=4)
+    assert "add --confirm-generation" in give(4, newest, has_tag=False, code=4)
+    assert "1 of 2 given" in give(4, world.hash, "--confirm-generation", newest.hex())
+    assert "1 of 2 given" in give(6, newest)
+
+
 def test_a_node_that_is_kept_in_the_past_uses_no_approval(tmp_path: pathlib.Path) -> None:
-    """Its clock and its blocks agree, and only the hypervisor's clock is later."""
-    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).file), "REGISTRY_CACHE_TTL_SECONDS": "5"}
-    with Cluster(1, settings, direct=True, generations=True) as cluster:
+    """First its clock and its blocks agree, and only the hypervisor's clock is later. Then its light
+    client shows a rotation, but not the older state that would confirm it."""
+    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).file), "REGISTRY_CACHE_TTL_SECONDS": "5",
+                "HASH_CONFIRMATIONS": "200"}
+    with (Cluster(0, settings, direct=True, generations=True) as cluster,
+          contextlib.closing(Helios(cluster.net.state["rpc_url"])) as helios):
+        helios.await_head()
+        cluster.net.add_nodes(settings={"HELIOS_RPC_URL": helios.url})
+
+        def is_ready() -> bool:
+            cluster.net.chain.rpc("anvil_mine", 200, 0)
+            return bool(cluster.serves(1))
+
+        eventually("the node serves", is_ready, every_s=1)
+
         def refusal() -> str:
             try:
                 call(cluster, 1, "ApprovalService/ListApprovals")
@@ -217,6 +264,14 @@ def test_a_node_that_is_kept_in_the_past_uses_no_approval(tmp_path: pathlib.Path
         assert "older than an attestation document" in cluster.log(cluster.node(1))
         set_fault("none")
         eventually("they count again", lambda: not refusal(), every_s=0.2)
+
+        helios.set(state_blocks=100)
+        root = call(cluster, 1, "NodeService/GetStatus").master_secret_hash
+        cluster.net.append_generation(1, *("0x" + word.hex() for word in (
+            os.urandom(32), root, os.urandom(32))))
+        eventually("they stop again", lambda: "generation 0 is the newest" in refusal(), every_s=0.2)
+        assert call(cluster, 1, "RotationService/GetRotation").entry_count == 0  # None is confirmed.
+        assert "not known whether the newest entry is confirmed" in cluster.log(cluster.node(1))
 
 
 def test_without_approval_a_round_trip_reuses_no_version(tmp_path: pathlib.Path) -> None:

@@ -19,7 +19,7 @@ from approvals import Custodians, call, ctl
 from cluster import QUORUM, Cluster
 from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, NOT_FOUND, PERMISSION_DENIED, eventually, fails
-from test_approval import World, assert_shut_out, rotate
+from test_approval import World, assert_shut_out, recovery_pb, rotate
 from test_kdf import hkdf
 from users import User
 from wallets import keccak256
@@ -159,6 +159,35 @@ def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) ->
     assert len(keys) == 1
 
 
+def test_a_deceived_node_of_0_3_0_gets_no_real_share_unconfirmed(attack: Attack,
+                                                                 tmp_path: pathlib.Path) -> None:
+    """It reports no hash. Node 1 has more shares and a lower id, but has the share's generation."""
+    user, received = User(attack, tmp_path, 2), []
+    user.shares = attack.custodians.directory / "2"
+    give = functools.partial(user.give, "--measurement", attack.measurement(1), generation=1)
+    state = call(attack.cluster, 1, "RecoveryService/GetRecovery")
+    real, own = "0x" + state.generations.newest_hash.hex(), state.generations
+    own.newest, own.newest_hash, own.missing, own.collecting = 2, b"", 0, 1
+    own.skipped.append(1)
+    state.requires_approval = False
+
+    def take(request: bytes) -> Any:
+        received.append(recovery_pb.GiveShareRequest.FromString(request).confirmed_generation)
+        return recovery_pb.GiveShareResponse(given=1, needed=2)
+
+    with attack.intruder(1) as deceived:
+        deceived.handlers = {**attack.relays("RecoveryService/GetChallenge"),
+                             "GetRecovery": lambda _: state, "GiveShare": take}
+        for words in (), ("--switch-branch",), ("--confirm-generation", real):
+            assert "add --confirm-generation" in give(*words, code=4).stderr
+        own.newest = 3
+        assert "has no such entry" in give(code=5).stderr
+        assert not received
+        own.newest = 2
+        give("--confirm-generation", attack.entry["hash"].hex())
+        assert received == [2]
+
+
 def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
                                                                 tmp_path: pathlib.Path) -> None:
     """Custodian 1 has submitted a share in the first test. Another node lacks no generation."""
@@ -168,12 +197,14 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
     subprocess.run(["age", "-r", attack.custodians.recipients[2], "-o", user.shares / "share-2.age"],
                    input=attack.secret, check=True)
     (user.shares / "share-2.txt").write_text(attack.text(2))
+    switch = "--switch-branch", "--confirm-generation", attack.state(1).held[0].entry.hash.hex()
     complete = call(cluster, 1, "RecoveryService/GetRecovery")
     complete.generations.newest, complete.generations.missing = 2, 0
     with attack.intruder(1) as other:
         other.handlers = {**attack.relays("NodeService/GetStatus"), "GetRecovery": lambda _: complete}
         assert "--switch-branch" in user.give(*pinned, code=4).stderr
-        assert "start a new node" in user.give(*pinned, "--switch-branch", code=None).stderr
+        assert "add --confirm-generation" in user.give(*pinned, "--switch-branch", code=4).stderr
+        assert "start a new node" in user.give(*pinned, *switch, code=None).stderr
     assert attack.held(1) == [1]
 
     for number in list(cluster.numbers):
@@ -188,6 +219,6 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
     eventually("it lacks generation 2", lambda: "waiting for generation 2" in (
         cluster.net.unready(node) or ""), every_s=0.2)
     attack.give(node["number"], 1, custodian=1)
-    user.give(*pinned, "--switch-branch")
+    user.give(*pinned, *switch)
     state = attack.state(node["number"])
     assert (state.newest_generation, state.detached_generation) == (2, 1)

@@ -176,7 +176,8 @@ struct  Novakms__V1__RecoveryGenerations
   uint32_t *skipped;
   /*
    * Not 0: the node has generation 0 and accepts shares of the others; 1 plus the shares that it has.
-   * Clients submit to the node with the highest value, and among those to the lowest instance id.
+   * Among the nodes that lack the share's generation, clients submit to the node with the highest value,
+   * and among those to the lowest instance id.
    */
   uint32_t collecting;
   /*

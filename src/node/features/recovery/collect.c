@@ -141,7 +141,9 @@ static RC keep(struct recovery *r, const struct recovery_submission *submission,
     share_sets_add(&r->sets, joining.share_number, submission->share.ptr);
     if (submission->number != SHARE_SETS_UNLISTED) {
         keep_by_custodian(r, submission, text);
-        r->confirmed_generations[submission->number - 1] = submission->confirmed_generation;
+        if (submission->confirmed_generation != 0) {
+            r->confirmed_generations[submission->number - 1] = submission->confirmed_generation;
+        }
     }
     struct rc rc = recovery_join(r, &joining);
     if (rc.err == E_OK) {

@@ -45,7 +45,7 @@ struct recovery {
     uint32_t wrong;     /* A bit for each custodian whose share does not fit the others. */
     uint32_t refused;   /* A bit for each custodian whose submissions were all refused. */
     uint32_t submitted; /* A bit for each custodian whose share was accepted, of any list. */
-    /* The confirmed_generation of each custodian's last submission. */
+    /* The generation that each custodian has last confirmed, or 0. */
     uint32_t confirmed_generations[CUSTODIAN_COUNT_MAX];
     struct share_sets sets;                /* Closed if the build has no custodians. */
     struct recovery_given joined_progress; /* Of the shares that last yielded a secret. */

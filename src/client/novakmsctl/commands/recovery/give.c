@@ -10,6 +10,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/commands/recovery/branch.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/custody.h"
 #include "novakmsctl/commands/recovery/folder.h"
@@ -190,8 +191,8 @@ static void complain_of_contract(const struct ctl_node *node, const struct share
 }
 
 /* Returns the collector of a cluster that has generation 0 but lacks another, or NULL after printing an error. */
-static struct ctl_node *find_completer(const struct ctl_nodes *nodes) {
-    struct ctl_node *completer = ctl_recovery_completer(nodes);
+static struct ctl_node *find_completer(const struct ctl_nodes *nodes, uint32_t generation) {
+    struct ctl_node *completer = ctl_recovery_completer(nodes, generation);
     if (completer == NULL) {
         ctl_complain(
             "the cluster lacks a generation of the master secret, but no node accepts shares. "
@@ -221,46 +222,9 @@ struct gift {
     const Novakms__V1__Custodian *custodian; /* NULL: not on the node's list. */
     struct ctl_testimony testimony;
     const char *attestation; /* How the node's enclave was verified. */
+    bool needs_approval;     /* The custodian's files or any node say so. */
+    bool is_confirmed;       /* --confirm-generation names the node's newest generation. */
 };
-
-/* Returns true if --confirm-generation names the node's newest generation. */
-static bool is_confirmed(const struct gift *gift) {
-    return span_equal(
-        span_of(ctl_recovery_generations(gift->node)->newest_hash),
-        (struct span){ gift->options->recovery.confirmed_hash, GENERATION_HASH_BYTES });
-}
-
-/* Returns true if the share may be of a skipped generation that does not descend from the node's newest. */
-static bool may_be_other_branch(const struct gift *gift) {
-    const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(gift->node);
-    const struct ctl_share_file *file = gift->share->file;
-    if (!has_text(gift->share)) {
-        return own->n_skipped > 0;
-    }
-    for (size_t i = 0; i < file->lineage.count; i++) {
-        const struct span parent = { file->lineage.at[i].parent_hash, GENERATION_HASH_BYTES };
-        if (span_equal(span_of(own->newest_hash), parent)) {
-            return false;
-        }
-    }
-    return ctl_recovery_is_skipped(gift->node, file->fields.generation);
-}
-
-/* If the node's newest generation is an attacker's, a skipped one on another branch is the cluster's real one. */
-static bool check_detached(const struct gift *gift) {
-    const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(gift->node);
-    if (!ctl_node_recovery(gift->node)->requires_approval || own->newest_hash.len == 0 ||
-        !may_be_other_branch(gift) || is_confirmed(gift)) {
-        return true;
-    }
-    ctl_complain(
-        "%s uses generation %" PRIu32
-        ", which may be on another branch than this share. An attacker may "
-        "have made it. Read docs/operators/runbooks/generations.md, and add --confirm-generation "
-        "with the hash of the last real rotation, from your own records. Nothing was given.",
-        gift->node->server, own->newest);
-    return false;
-}
 
 /* The node must wait for the secret of this share. */
 static bool check_node(const struct gift *gift) {
@@ -280,8 +244,8 @@ static bool check_node(const struct gift *gift) {
         return false;
     }
     const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(gift->node);
-    if (has_text(gift->share) && !state->is_waiting && text->generation <= generations->newest &&
-        !ctl_recovery_is_skipped(gift->node, text->generation)) {
+    if (has_text(gift->share) && !state->is_waiting &&
+        !ctl_recovery_lacks(gift->node, text->generation)) {
         ctl_complain("the share is of generation %" PRIu32
                      ", which the cluster already has. It lacks "
                      "generation %" PRIu32 ": submit your file share-N-generation-%" PRIu32
@@ -434,7 +398,7 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     request.text = gift->share->file->text;
     request.share_number = gift->share->file->fields.number;
     request.confirmed_generation =
-        is_confirmed(gift) ? ctl_recovery_generations(gift->node)->newest : 0;
+        gift->is_confirmed ? ctl_recovery_generations(gift->node)->newest : 0;
     ctl_node_call(nodes, gift->node, "GiveShare", &request.base, &answer);
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
@@ -452,10 +416,13 @@ static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_w
     if (gift->custodian == NULL && !has_text(share)) {
         return ctl_recovery_refuse_key(gift->node, key);
     }
-    if (!check_node(gift) || !check_detached(gift)) {
+    if (!check_node(gift)) {
         return CTL_PERMISSION;
     }
     enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift->node->wallet, &gift->testimony);
+    if (code == CTL_DONE && gift->needs_approval) {
+        code = ctl_branch_check(o, gift->node, share->file, &gift->is_confirmed);
+    }
     if (code == CTL_DONE) {
         code = ctl_collector_verify(o, gift->node, &gift->testimony, &gift->attestation);
     }
@@ -527,7 +494,10 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
     if (ctl_trust_measurements(o->trust) == NULL && needs_approval) {
         return ctl_custody_refuse("a node of this cluster requires approval of its code");
     }
-    struct gift gift = { .options = o, .share = share, .node = other };
+    struct gift gift = { .options = o,
+                         .share = share,
+                         .node = other,
+                         .needs_approval = needs_approval || o->trust->needs_approval };
     if (other != NULL && !o->recovery.switches_branch) {
         ctl_complain(
             "%s uses generation %" PRIu32 ", from which this share does not descend. An "
@@ -538,7 +508,7 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
     }
     if (other == NULL) {
         gift.node = holder != NULL
-                        ? find_completer(nodes)
+                        ? find_completer(nodes, share->file->fields.generation)
                         : ctl_collector_find(o->trust, nodes, share->file->fields.measurement);
     }
     if (gift.node == NULL ||

@@ -172,6 +172,11 @@ bool ctl_recovery_is_skipped(const struct ctl_node *node, uint32_t generation) {
     return is_skipped;
 }
 
+bool ctl_recovery_lacks(const struct ctl_node *node, uint32_t generation) {
+    return generation > ctl_recovery_generations(node)->newest ||
+           ctl_recovery_is_skipped(node, generation);
+}
+
 bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generation) {
     bool is_incomplete = false;
     for (size_t i = 0; i < nodes->count; i++) {
@@ -188,16 +193,18 @@ bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generati
     return is_incomplete;
 }
 
-struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes) {
+struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes, uint32_t generation) {
     struct ctl_node *best = NULL;
-    uint32_t most = 0;
+    uint64_t best_rank = 0;
     for (size_t i = 0; i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
         const uint32_t collecting = ctl_recovery_generations(node)->collecting;
-        if (collecting > most ||
-            (best != NULL && collecting == most && node->instance_id < best->instance_id)) {
+        const uint64_t rank =
+            (ctl_recovery_lacks(node, generation) ? UINT64_C(1) << 32 : 0) | collecting;
+        if (collecting != 0 && (best == NULL || rank > best_rank ||
+                                (rank == best_rank && node->instance_id < best->instance_id))) {
             best = node;
-            most = collecting;
+            best_rank = rank;
         }
     }
     return best;
@@ -474,7 +481,7 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
         return code == CTL_DONE ? print_json(nodes) : code;
     }
     const struct ctl_node *collector =
-        ctl_recovery_is_incomplete(nodes, 0) ? ctl_recovery_completer(nodes) : NULL;
+        ctl_recovery_is_incomplete(nodes, 0) ? ctl_recovery_completer(nodes, 0) : NULL;
     collector = collector != NULL ? collector : ctl_collector_choose(o->trust, nodes, NULL);
     /* Also if no node responds: that list is the first thing to see in a disaster. */
     for (size_t i = 0; i < nodes->count; i++) {

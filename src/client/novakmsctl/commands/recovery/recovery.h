@@ -54,11 +54,13 @@ const Novakms__V1__RecoveryGenerations *ctl_recovery_generations(const struct ct
 bool ctl_recovery_has_root(const struct ctl_node *node);
 /* Returns true if the node has skipped that generation. */
 bool ctl_recovery_is_skipped(const struct ctl_node *node, uint32_t generation);
+/* Returns true if that generation is above the node's newest, or skipped. */
+bool ctl_recovery_lacks(const struct ctl_node *node, uint32_t generation);
 /* Returns true if nodes with KMSGenerations have generation 0, and each of them lacks an entry of that
  * contract, or has skipped this generation. */
 bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generation);
-/* Returns the node that collects the shares of an incomplete cluster, or NULL. All custodians who reach the
- * same nodes choose the same. */
-struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes);
+/* Returns the node that collects the shares of an incomplete cluster, or NULL. It prefers a node that lacks
+ * `generation`, which is 0 if unknown. All custodians who reach the same nodes choose the same. */
+struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes, uint32_t generation);
 /* Prints what to do about a generation that the cluster lacks. */
 void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin);

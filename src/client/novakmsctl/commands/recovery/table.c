@@ -28,8 +28,8 @@ static const struct cli_option options[] = {
       "Move a node to the share's generation, although that does not descend from the node's." },
     { "confirm-generation", "HASH", NULL, 0, parse_confirmed, CTL_FIELD(recovery.confirmed_hash),
       "0x and 64 hex digits",
-      "Declare the generation with this hash genuine. With approval on, the share of a skipped "
-      "generation below it needs this." },
+      "Declare the generation with this hash genuine. With approval on, a node that uses it "
+      "gets a share of another branch only with this option." },
 };
 
 static const struct ctl_option_use recovery_fetch_options[] = {
