@@ -36,6 +36,7 @@ static void read_path(struct grpc_request *request, const struct method_table *m
     if (span_has_prefix(path, SPAN_LIT("/" GRPC_KMS_SERVICE "/")) ||
         span_has_prefix(path, SPAN_LIT("/novakms.v1.KeyService/")) ||
         span_has_prefix(path, SPAN_LIT("/novakms.v1.PublicKeyService/")) ||
+        span_has_prefix(path, SPAN_LIT("/novakms.v1.AgentService/")) ||
         span_has_prefix(path, SPAN_LIT("/novakms.v1.NodeService/"))) {
         request->method = method_table_find(methods, (struct span){ path.ptr + 1, path.len - 1 });
     }
