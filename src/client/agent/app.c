@@ -69,14 +69,14 @@ void agent_app_init(struct agent_app *app, uv_loop_t *loop) {
 }
 
 static void note_contradiction(struct agent_app *app, const struct keeper_note *note) {
-    bool *is_warned = &app->is_warned[note->key - file_of(app)->keys];
+    bool *flags = note->event == KEEPER_BYPASSED ? app->is_bypassed : app->has_conflict;
+    bool *is_warned = &flags[note->key - file_of(app)->keys];
     struct app_key corrected;
     char line[APP_KEY_LINE_BYTES];
     if (!*is_warned && note->event == KEEPER_BYPASSED) {
         LOG(WARN, "agent.key",
-            "%s: after a loss of data, its record has another type or generation than the "
-            "application file. This agent uses the file's key; clients without the file use "
-            "another",
+            "%s: its record has another type or generation than the application file, as after a "
+            "loss of data. This agent uses the file's key; clients without the file use another",
             note->key->name);
     } else if (!*is_warned) {
         app_key_correct(note->key, note->record, &corrected);
@@ -97,6 +97,10 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
     char line[STATUS_TEXT_BYTES];
     switch (note->event) {
     case KEEPER_CHECKED:
+        app->has_conflict[note->key - file_of(app)->keys] = false;
+        if (has_started(app)) {
+            app->failure.text[0] = '\0'; /* A later outage is logged again. */
+        }
         start_if_complete(app);
         break;
     case KEEPER_CHANGED:
@@ -115,6 +119,10 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
         note_contradiction(app, note);
         break;
     }
+}
+
+bool agent_app_has_conflict(const struct agent_app *app, const struct app_key *key) {
+    return app->has_conflict[key - file_of(app)->keys];
 }
 
 void agent_app_close(struct agent_app *app) {

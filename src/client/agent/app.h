@@ -14,8 +14,10 @@ struct agent_app {
     void (*decided_cb)(void); /* Runs after agent_memory.has_keys or has_conflict is set. */
 
     uv_timer_t timer;
-    struct status failure;             /* The last one. */
-    bool is_warned[APP_KEY_COUNT_MAX]; /* The key's record is known to contradict the file. */
+    struct status failure; /* The last one. */
+    /* For each key: its record is known to contradict the file, and that was logged. */
+    bool is_bypassed[APP_KEY_COUNT_MAX];
+    bool has_conflict[APP_KEY_COUNT_MAX]; /* Until a check passes. */
 };
 
 /* Returns AgentService, borrowed from *app. It also responds without --app. */
@@ -25,5 +27,7 @@ void agent_app_init(struct agent_app *app, uv_loop_t *loop);
 void agent_app_resume(struct agent_app *app);
 /* The upstream's key_note_cb, for the struct agent_app in ctx. */
 void agent_app_note(void *ctx, const struct keeper_note *note);
+/* Returns true if the last check of a key of the file has found another key, which makes its calls fail. */
+bool agent_app_has_conflict(const struct agent_app *app, const struct app_key *key);
 /* *app must stay valid for one more loop iteration. */
 void agent_app_close(struct agent_app *app);

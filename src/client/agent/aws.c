@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Admits AWS KMS requests, and translates them to calls of KeyService. The module aws_kms has the formats. */
+/* Admits AWS KMS requests, and translates them to calls of KeyService. The module aws_kms has the formats. With
+ * --app, libnovakms guards each call. With --key, agent_creation_judge decides what becomes of its outcome. */
 #include "agent/aws.h"
 
 #include <inttypes.h>
@@ -16,10 +17,12 @@
 /* One request, in its exchange's arena. */
 struct job {
     struct http_exchange *x;
-    struct agent_creation *creation;
+    const struct agent_aws *aws;
     struct aws_request request;
-    const struct agent_key *key;
-    const struct agent_key *pin; /* When the call started. May be NULL. */
+    enum named_key_type type;
+    const struct app_key *declared; /* With --app. */
+    const struct agent_key *listed; /* With --key. */
+    const struct agent_key *pin;    /* When the call started. May be NULL. */
     char name[CHILD_NAME_BYTES_MAX + sizeof("@4294967295")];
     union {
         ProtobufCMessage base;
@@ -41,7 +44,7 @@ static ProtobufCBinaryData data_of(struct span span) {
 }
 
 static bool uses_first_key_pair(const struct aws_request *request) {
-    return aws_signing_version(&request->id) == 1 &&
+    return aws_signing_version(request) == 1 &&
            (request->operation == AWS_SIGN || request->operation == AWS_VERIFY ||
             request->operation == AWS_GET_PUBLIC_KEY);
 }
@@ -66,20 +69,16 @@ static const char *error_type_of(const struct job *job, const struct status *why
         [STATUS_PERMISSION_DENIED] = "AccessDeniedException",
         [STATUS_UNAUTHENTICATED] = "AccessDeniedException",
         [STATUS_RESOURCE_EXHAUSTED] = "ThrottlingException",
-        /* The other cause is a wrong type of key, which aws_request_fit and finish handle. */
+        /* Or retired. A wrong type or generation, the other cause, is handled before. */
         [STATUS_FAILED_PRECONDITION] = "DisabledException",
         [STATUS_UNIMPLEMENTED] = "UnsupportedOperationException",
     };
     if (why->code == STATUS_INVALID_ARGUMENT && job->request.operation == AWS_DECRYPT) {
         return "InvalidCiphertextException";
     }
-    /* The key is about to be created again, and AWS's clients retry only an internal error. A blob or NAME:N may
-     * name a version that never existed. */
-    if (why->code == STATUS_NOT_FOUND && job->request.operation != AWS_DECRYPT &&
-        aws_signing_version(&job->request.id) == 1 &&
-        agent_creation_can_restore(job->creation, job->key) &&
-        !agent_creation_is_foreign(job->creation, job->key)) {
-        return NULL;
+    if (why->code == STATUS_FAILED_PRECONDITION && job->declared != NULL &&
+        agent_app_has_conflict(job->aws->app, job->declared)) {
+        return "KMSInvalidStateException";
     }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
         return NULL;
@@ -134,52 +133,60 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
     return OK;
 }
 
-static RC fail_changed(const struct job *job, struct aws_error *error) {
-    agent_creation_check(job->creation, job->key); /* The right key may have returned. */
-    return AWS_FAIL(error, "KMSInvalidState",
-                    "the key no longer has the type, generation or master secret that it had at "
-                    "startup; see agent.key in the agent's log");
-}
-
-/* After a loss of data, another key may have been created under the name while this agent was running. */
-static RC check_key(const struct job *job, const struct aws_result *result,
-                    struct aws_error *error) {
-    bool is_same =
-        result->type == job->key->type && !agent_creation_is_foreign(job->creation, job->key);
-    if (is_same && uses_first_key_pair(&job->request)) {
-        if (job->pin == NULL) {
-            agent_creation_check(job->creation, job->key);
-            return FAIL(&error->why, UNAVAILABLE,
-                        "version 1 was disabled at startup, and the agent has not verified it yet");
+/* For a key of --key. After a loss of data, another key may have been created under its name. */
+static enum key_reply reply_of(const struct job *job, const struct agent_outcome *outcome,
+                               const struct aws_result *result) {
+    const struct aws_request *request = &job->request;
+    const enum status_code code = outcome->why.code;
+    if (outcome->answer == NULL) {
+        if (code == STATUS_INVALID_ARGUMENT || code == STATUS_FAILED_PRECONDITION) {
+            return KEY_REPLY_REFUSED;
         }
-        const struct span expected = { job->pin->public_key, job->pin->public_key_len };
-        is_same = child_name_has_context(job->request.id.name) ||
-                  span_equal(result->public_key, expected);
+        /* A blob or NAME:N may name a version that never existed. */
+        const bool needs_first =
+            request->operation != AWS_DECRYPT && aws_signing_version(request) == 1;
+        return code == STATUS_NOT_FOUND && needs_first ? KEY_REPLY_MISSING : KEY_REPLY_FAILED;
     }
-    if (!is_same) {
-        return fail_changed(job, error);
+    if (result->type != job->type) {
+        return KEY_REPLY_DIFFERS;
     }
-    return OK;
+    if (!uses_first_key_pair(request)) {
+        return KEY_REPLY_OK;
+    }
+    if (job->pin == NULL) {
+        return KEY_REPLY_UNPINNED;
+    }
+    const struct span pinned = { job->pin->public_key, job->pin->public_key_len };
+    return child_name_has_context(request->id.name) || span_equal(result->public_key, pinned)
+               ? KEY_REPLY_OK
+               : KEY_REPLY_DIFFERS;
 }
 
 static RC finish(const struct job *job, const struct agent_outcome *outcome,
                  struct aws_error *error) {
+    struct aws_result result = { .type = job->type };
+    TRY(outcome->answer == NULL ? OK
+                                : read_result(job->request.operation, outcome->answer, &result));
+    const enum key_verdict verdict = job->listed == NULL
+                                         ? KEY_PASS
+                                         : agent_creation_judge(job->aws->creation, job->listed,
+                                                                reply_of(job, outcome, &result));
+    if (verdict == KEY_CHANGED) {
+        return AWS_FAIL(
+            error, "KMSInvalidState",
+            "the key no longer has the type, generation or master secret that it had at "
+            "startup; see agent.key in the agent's log");
+    }
+    if (verdict == KEY_UNVERIFIED) {
+        return FAIL(&error->why, UNAVAILABLE,
+                    "version 1 was disabled at startup, and the agent has not verified it yet");
+    }
     if (outcome->answer == NULL) {
-        /* A key of another type or generation causes these codes too. */
-        if (outcome->why.code == STATUS_INVALID_ARGUMENT ||
-            outcome->why.code == STATUS_FAILED_PRECONDITION) {
-            if (agent_creation_is_foreign(job->creation, job->key)) {
-                return fail_changed(job, error);
-            }
-            agent_creation_check(job->creation, job->key);
-        }
-        *error = (struct aws_error){ error_type_of(job, &outcome->why), outcome->why };
+        error->type = verdict == KEY_RETRY ? NULL : error_type_of(job, &outcome->why);
+        error->why = outcome->why;
         return ERR(UNAVAILABLE);
     }
-    struct aws_result result = { .type = job->key->type };
     struct span body = SPAN_EMPTY;
-    TRY(read_result(job->request.operation, outcome->answer, &result));
-    TRY(check_key(job, &result, error));
     TRY(aws_response_write(&job->request, &result, &body, error));
     respond(job->x, 200, body);
     return OK;
@@ -200,7 +207,7 @@ static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
  * which nodes of 0.2.0 would refuse. */
 static void write_name(struct job *job) {
     const struct span name = job->request.id.name;
-    const size_t parent_len = job->key->name.len;
+    const size_t parent_len = child_name_parent(name).len;
     memcpy(job->name, name.ptr, name.len);
     if (name.len > parent_len && job->pin != NULL && uses_first_key_pair(&job->request)) {
         const int len = snprintf(job->name + parent_len, sizeof(job->name) - parent_len,
@@ -237,7 +244,7 @@ static const char *make_call(struct job *job) {
     case AWS_SIGN:
         novakms__v1__sign_request__init(&job->call.sign);
         job->call.sign.name = job->name;
-        job->call.sign.version = aws_signing_version(&request->id);
+        job->call.sign.version = aws_signing_version(request);
         job->call.sign.input = data_of(request->input);
         job->call.sign.is_digest = request->is_digest;
         return "Sign";
@@ -245,27 +252,48 @@ static const char *make_call(struct job *job) {
     case AWS_GET_PUBLIC_KEY:
         novakms__v1__get_public_key_request__init(&job->call.public_key);
         job->call.public_key.name = job->name;
-        job->call.public_key.version = aws_signing_version(&request->id);
+        job->call.public_key.version = aws_signing_version(request);
         return "GetPublicKey";
     case AWS_DESCRIBE_KEY:
     case AWS_LIST_KEYS:
         break;
     }
-    job->name[job->key->name.len] = '\0'; /* A child shares its parent's record. */
+    job->name[strcspn(job->name, "#")] = '\0'; /* A child shares its parent's record. */
     novakms__v1__describe_key_request__init(&job->call.describe);
     job->call.describe.name = job->name;
     return "DescribeKey";
 }
 
-static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct aws_error *error) {
+static RC find_key(struct job *job, const struct agent_options *o, struct aws_error *error) {
     const struct span parent = child_name_parent(job->request.id.name);
-    job->key = agent_key_list_find(&upstream->options->keys, parent);
-    if (job->key == NULL) {
+    if (o->app != NULL) {
+        const struct app_key *key = app_file_find(o->app, parent);
+        if (key == NULL) {
+            return AWS_FAIL(
+                error, "NotFound",
+                "the application file has no key %.*s; add it with novakmsctl app key add",
+                (int)parent.len, (const char *)parent.ptr);
+        }
+        job->declared = key;
+        job->type = key->type;
+        /* Without a current version, all are retired. */
+        job->request.current_version =
+            key->current_version != 0 ? key->current_version : key->newest_version;
+        return OK;
+    }
+    job->listed = agent_key_list_find(&o->keys, parent);
+    if (job->listed == NULL) {
         return AWS_FAIL(error, "NotFound", "novakms-agent was not started with --key %.*s=TYPE",
                         (int)parent.len, (const char *)parent.ptr);
     }
-    job->pin = agent_creation_pin(job->creation, job->key);
-    TRY(aws_request_fit(&job->request, job->key->type, error));
+    job->type = job->listed->type;
+    job->pin = agent_creation_pin(job->aws->creation, job->listed);
+    return OK;
+}
+
+static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct aws_error *error) {
+    TRY(find_key(job, upstream->options, error));
+    TRY(aws_request_fit(&job->request, job->type, error));
     const struct agent_ask ask = {
         .raw = { .service = &novakms__v1__key_service__descriptor,
                  .method = make_call(job),
@@ -281,12 +309,15 @@ static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct 
     return OK;
 }
 
-static RC list_keys(const struct job *job, const struct agent_key_list *keys) {
-    struct span names[AGENT_KEY_COUNT_MAX] = { 0 };
+static RC list_keys(const struct job *job, const struct agent_options *o) {
+    _Static_assert(APP_KEY_COUNT_MAX <= AWS_MARKER_MAX, "every key must be within reach");
+    const size_t key_count = o->app != NULL ? o->app->key_count : o->keys.count;
+    struct span *names = arena_take(job->request.arena, (key_count + 1) * sizeof(*names));
+    ENSURE(names != NULL, NOMEM);
     size_t count = 0;
-    for (size_t i = 0; i < keys->count; i++) {
-        if (aws_spec_of(keys->at[i].type) != NULL) {
-            names[count++] = keys->at[i].name;
+    for (size_t i = 0; i < key_count; i++) {
+        if (aws_spec_of(o->app != NULL ? o->app->keys[i].type : o->keys.at[i].type) != NULL) {
+            names[count++] = o->app != NULL ? span_str(o->app->keys[i].name) : o->keys.at[i].name;
         }
     }
     struct span body = SPAN_EMPTY;
@@ -332,25 +363,27 @@ static RC admit(const struct http_exchange *x, struct span target, struct aws_er
 }
 
 /* On success, the exchange has ended or waits for the cluster. */
-static RC start(struct agent_creation *creation, struct http_exchange *x, struct aws_error *error) {
-    struct agent_upstream *upstream = creation->upstream;
+static RC start(const struct agent_aws *aws, struct http_exchange *x, struct aws_error *error) {
+    struct agent_upstream *upstream = aws->app->upstream;
     const struct span target = header(x, "x-amz-target");
     TRY(admit(x, target, error));
     const uint64_t app_id = atomic_load(&upstream->memory->app_id);
     if (app_id == 0 || !atomic_load(&upstream->memory->has_keys)) {
+        const struct status *failure =
+            upstream->options->app != NULL ? &aws->app->failure : &aws->creation->failure;
         const char *cause =
-            agent_upstream_is_serving(upstream) ? creation->failure.text : upstream->state.text;
+            agent_upstream_is_serving(upstream) ? failure->text : upstream->state.text;
         return FAIL(&error->why, UNAVAILABLE, "the agent's keys are not ready%s%s",
                     cause[0] == '\0' ? "" : ": ", cause);
     }
     struct job *job = arena_take(http_exchange_arena(x), sizeof(*job));
     ENSURE(job != NULL, NOMEM);
-    *job = (struct job){ .x = x, .creation = creation, .request.arena = http_exchange_arena(x) };
+    *job = (struct job){ .x = x, .aws = aws, .request.arena = http_exchange_arena(x) };
     job->request.id.account = app_id;
     job->request.id.region = aws_region_of(header(x, "authorization"));
     TRY(aws_request_read(&job->request, target, http_exchange_request(x)->body, error));
     if (job->request.operation == AWS_LIST_KEYS) {
-        return list_keys(job, &upstream->options->keys);
+        return list_keys(job, upstream->options);
     }
     return call_cluster(job, upstream, error);
 }
@@ -363,13 +396,13 @@ static void handle(void *ctx, struct http_exchange *x) {
     }
 }
 
-void agent_aws_add_routes(struct http_site *site, struct agent_creation *creation) {
+void agent_aws_add_routes(struct http_site *site, struct agent_aws *aws) {
     const struct http_route route = { .path = "/",
                                       .verbs = HTTP_VERB_BIT(GET) | HTTP_VERB_BIT(POST) |
                                                HTTP_VERB_BIT(PUT) | HTTP_VERB_BIT(DELETE),
                                       .body_bytes_max = BODY_BYTES_MAX,
                                       .is_cheap = true,
                                       .handle = handle,
-                                      .ctx = creation };
+                                      .ctx = aws };
     http_site_add(site, &route);
 }

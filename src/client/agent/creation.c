@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks the keys that are due, in rounds and one call at a time (creation.h). A check has up to three steps:
- * FIND keeps a lost key from being created unless it is pinned and enabled, CREATE calls CreateKey, and READ pins a
- * key pair. If CREATE finds another key, that key is foreign, unless COMPARE can still derive the pinned key pair. */
+/* Checks the keys that are due, in rounds and one call at a time (creation.h). This file makes the calls, and
+ * key_state.c decides what follows from them. */
 #include "agent/creation.h"
 
 #include <inttypes.h>
@@ -23,67 +22,40 @@ static bool has_started(const struct agent_creation *creation) {
     return atomic_load(&creation->upstream->memory->has_keys);
 }
 
+static struct key_state state_of(const struct agent_creation *creation, size_t key_idx) {
+    return atomic_load(&creation->upstream->memory->pins[key_idx].state);
+}
+
 const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
                                            const struct agent_key *key) {
-    const struct agent_pin *pin = &creation->upstream->memory->pins[key - keys_of(creation)->at];
-    return atomic_load(&pin->is_set) ? &pin->key : NULL;
-}
-
-static bool shows_other_secret(const struct agent_creation *creation, size_t key_idx) {
-    return atomic_load(&creation->upstream->memory->pins[key_idx].match) ==
-           AGENT_MATCH_OTHER_SECRET;
-}
-
-bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key) {
-    const struct agent_pin *pins = creation->upstream->memory->pins;
-    for (size_t i = 0; i < keys_of(creation)->count; i++) {
-        if (shows_other_secret(creation, i)) {
-            return true;
-        }
-    }
-    return atomic_load(&pins[key - keys_of(creation)->at].match) != AGENT_MATCH_SAME;
-}
-
-bool agent_creation_can_restore(const struct agent_creation *creation,
-                                const struct agent_key *key) {
-    const struct agent_pin *pin = &creation->upstream->memory->pins[key - keys_of(creation)->at];
-    return atomic_load(&pin->is_set) && !atomic_load(&pin->is_disabled);
-}
-
-static struct agent_pin *current_pin(const struct agent_creation *creation) {
-    return &creation->upstream->memory->pins[creation->key_idx];
+    const size_t idx = (size_t)(key - keys_of(creation)->at);
+    return state_of(creation, idx).is_pinned ? &creation->upstream->memory->pins[idx].key : NULL;
 }
 
 /* The option's own attributes take precedence. */
-static void set_pin(const struct agent_creation *creation, uint32_t generation,
-                    struct span public_key) {
-    struct agent_pin *pin = current_pin(creation);
-    pin->key = keys_of(creation)->at[creation->key_idx];
-    if (!pin->key.has_generation) {
-        pin->key.has_generation = true;
-        pin->key.generation = generation;
+static enum key_event set_pin(struct agent_key *pin, const struct agent_key *key,
+                              uint32_t generation, struct span public_key) {
+    *pin = *key;
+    pin->has_generation = true;
+    pin->generation = key->has_generation ? key->generation : generation;
+    if (pin->public_key_len == 0 && public_key.len > 0) {
+        pin->public_key_len = public_key.len;
+        memcpy(pin->public_key, public_key.ptr, public_key.len);
     }
-    if (pin->key.public_key_len == 0 && public_key.len > 0) {
-        pin->key.public_key_len = public_key.len;
-        memcpy(pin->key.public_key, public_key.ptr, public_key.len);
-    }
-    atomic_store(&pin->is_set, true);
+    return KEY_PINNED;
 }
 
-static void next_key(struct agent_creation *creation, bool stays_due) {
-    creation->is_due[creation->key_idx++] = stays_due;
-    creation->step = AGENT_KEY_FIND;
-}
-
-static RC note_created(struct agent_creation *creation, const struct agent_key *key,
-                       const Novakms__V1__CreateKeyResponse *response) {
+static enum key_event read_creation(struct agent_creation *creation, struct agent_key *pin,
+                                    const Novakms__V1__CreateKeyResponse *response) {
+    const struct agent_key *key = &keys_of(creation)->at[creation->key_idx];
+    const struct key_state state = state_of(creation, creation->key_idx);
     const Novakms__V1__KeyInfo *info = response->key;
-    ENSURE(info != NULL, MALFORMED);
-    const bool is_disabled = info->lowest_enabled_version > 1;
-    if (!atomic_exchange(&current_pin(creation)->is_disabled, is_disabled) && is_disabled) {
+    if (info == NULL) {
+        return KEY_FAILED;
+    }
+    if (info->lowest_enabled_version > 1 && !state.is_disabled) {
         LOG(INFO, "agent.key", "version 1 of %s is disabled", creation->name);
     }
-    atomic_store(&current_pin(creation)->match, AGENT_MATCH_SAME);
     if (!has_started(creation)) {
         LOG(INFO, "agent.key", "%s %s", creation->name,
             response->created ? "was created" : "exists");
@@ -91,105 +63,85 @@ static RC note_created(struct agent_creation *creation, const struct agent_key *
         LOG(WARN, "agent.key", "%s was lost, and was created again with version 1", creation->name);
         agent_creation_resume(creation); /* Another key may show that the master secret differs. */
     }
-    if (agent_creation_pin(creation, key) == NULL && info->lowest_enabled_version == 1) {
-        if (named_key_public_len(key->type) > 0) {
-            creation->step = AGENT_KEY_READ;
-            return OK;
-        }
-        /* info has the newest version's generation, and no older version has a later one. */
-        if (key->has_generation || info->newest_version == 1 || info->generation == 0) {
-            set_pin(creation, info->generation, SPAN_EMPTY);
-        }
+    if (info->lowest_enabled_version > 1) {
+        return KEY_DISABLED;
     }
-    next_key(creation, false);
-    return OK;
+    /* info has the newest version's generation, and no older version has a later one. */
+    const bool pins_cipher =
+        !state.is_pinned && named_key_public_len(key->type) == 0 &&
+        (key->has_generation || info->newest_version == 1 || info->generation == 0);
+    return pins_cipher ? set_pin(pin, key, info->generation, SPAN_EMPTY) : KEY_OK;
 }
 
-static RC note_response(struct agent_creation *creation, const void *answer) {
+static enum key_event read_response(struct agent_creation *creation, const void *answer) {
     const struct agent_key *key = &keys_of(creation)->at[creation->key_idx];
-    if (creation->step == AGENT_KEY_FIND) {
-        creation->step = AGENT_KEY_CREATE;
-        return OK;
+    struct agent_key *pin = &creation->upstream->memory->pins[creation->key_idx].key;
+    if (creation->step == KEY_FIND) {
+        return KEY_OK;
     }
-    if (creation->step == AGENT_KEY_CREATE) {
-        return note_created(creation, key, answer);
+    if (creation->step == KEY_CREATE) {
+        return read_creation(creation, pin, answer);
     }
     const Novakms__V1__GetPublicKeyResponse *response = answer;
     const struct span public_key = { response->public_key.data, response->public_key.len };
-    struct agent_pin *pin = current_pin(creation);
-    if (creation->step == AGENT_KEY_COMPARE) {
-        const struct span pinned = { pin->key.public_key, pin->key.public_key_len };
-        const enum agent_match mismatch = (enum named_key_type)response->type == key->type
-                                              ? AGENT_MATCH_OTHER_SECRET
-                                              : AGENT_MATCH_OTHER_KEY;
-        atomic_store(&pin->match, span_equal(public_key, pinned) ? AGENT_MATCH_SAME : mismatch);
-    } else {
-        ENSURE(public_key.len == named_key_public_len(key->type), MALFORMED);
-        set_pin(creation, response->generation, public_key);
+    if (creation->step == KEY_READ) {
+        return public_key.len == named_key_public_len(key->type)
+                   ? set_pin(pin, key, response->generation, public_key)
+                   : KEY_FAILED;
     }
-    next_key(creation, false);
-    return OK;
+    if (span_equal(public_key, (struct span){ pin->public_key, pin->public_key_len })) {
+        return KEY_OK;
+    }
+    return (enum named_key_type)response->type == key->type ? KEY_DIFFERS : KEY_MISSING;
 }
 
-/* Returns true if the next call needs no pause, because it is not a retry. */
-static bool note_failure(struct agent_creation *creation, struct status *why) {
-    struct agent_pin *pin = current_pin(creation);
-    const bool is_final = why->code == STATUS_NOT_FOUND || why->code == STATUS_ALREADY_EXISTS ||
-                          why->code == STATUS_FAILED_PRECONDITION;
-    if (creation->step == AGENT_KEY_COMPARE) { /* CREATE has logged the cause. */
-        /* Even UNAVAILABLE counts: a cluster that has started over may lack the pinned generation. */
-        if (is_final || (why->code != STATUS_RESOURCE_EXHAUSTED &&
-                         atomic_load(&pin->match) == AGENT_MATCH_SAME)) {
-            atomic_store(&pin->match, AGENT_MATCH_OTHER_KEY);
-        }
-        next_key(creation, !is_final);
-        return is_final;
-    }
-    if (creation->step == AGENT_KEY_FIND && why->code == STATUS_NOT_FOUND) {
-        status_set(why, STATUS_NOT_FOUND,
+static enum key_event read_error(enum status_code code) {
+    static const enum key_event events[STATUS_CODE_MAX + 1] = {
+        [STATUS_NOT_FOUND] = KEY_MISSING,
+        [STATUS_ALREADY_EXISTS] = KEY_EXISTS,
+        [STATUS_FAILED_PRECONDITION] = KEY_PRECONDITION,
+        [STATUS_RESOURCE_EXHAUSTED] = KEY_THROTTLED,
+    };
+    return code <= STATUS_CODE_MAX && events[code] != KEY_OK ? events[code] : KEY_FAILED;
+}
+
+static void log_failure(struct agent_creation *creation, const struct agent_outcome *outcome) {
+    struct status why = outcome->why;
+    status_complete(&why, outcome->answer == NULL ? ERR(UNAVAILABLE) : ERR(MALFORMED));
+    if (creation->step == KEY_FIND && why.code == STATUS_NOT_FOUND) {
+        status_set(&why, STATUS_NOT_FOUND,
                    "the key is lost, and its version 1 was disabled or has an unknown generation; "
                    "the app's owner must create it again");
     }
-    status_lead(why, "--key %s: ", creation->name);
-    if (strcmp(why->text, creation->failure.text) != 0) {
+    status_lead(&why, "--key %s: ", creation->name);
+    if (strcmp(why.text, creation->failure.text) != 0) {
         char line[STATUS_TEXT_BYTES];
-        creation->failure = *why;
+        creation->failure = why;
         LOG(WARN, "agent.key", "waiting for %s",
-            text_escape(span_str(why->text), line, sizeof(line)));
+            text_escape(span_str(why.text), line, sizeof(line)));
     }
-    if (!has_started(creation)) {
-        creation->step = AGENT_KEY_FIND;
-        return false;
-    }
-    if (is_final && creation->step == AGENT_KEY_CREATE) {
-        const bool is_pinned_pair = pin->key.public_key_len > 0;
-        if (why->code == STATUS_ALREADY_EXISTS && is_pinned_pair) {
-            creation->step = AGENT_KEY_COMPARE;
-            return true;
-        }
-        /* A pin names the type and generation, so only the secret can change its public key. */
-        const bool is_other_secret = why->code == STATUS_FAILED_PRECONDITION && is_pinned_pair;
-        atomic_store(&pin->match,
-                     is_other_secret ? AGENT_MATCH_OTHER_SECRET : AGENT_MATCH_OTHER_KEY);
-    }
-    next_key(creation, !is_final); /* One key must not block the others. */
-    return is_final;
 }
 
 static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
     struct agent_creation *creation = ctx;
+    const size_t idx = creation->key_idx;
+    const struct key_check check = { creation->step,
+                                     named_key_public_len(keys_of(creation)->at[idx].type) > 0,
+                                     has_started(creation) };
     creation->call = NULL;
-    struct rc rc = ERR(UNAVAILABLE);
-    if (outcome->answer != NULL) {
-        rc = note_response(creation, outcome->answer);
+    const enum key_event event = outcome->answer != NULL ? read_response(creation, outcome->answer)
+                                                         : read_error(outcome->why.code);
+    if (event >= KEY_MISSING && check.step != KEY_COMPARE) { /* CREATE has logged its cause. */
+        log_failure(creation, outcome);
     }
-    uint64_t pause_ms = 0;
-    if (rc.err != E_OK) {
-        struct status why = outcome->why;
-        status_complete(&why, rc);
-        pause_ms = note_failure(creation, &why) ? 0 : PAUSE_MS;
+    struct key_state state = state_of(creation, idx);
+    const enum key_step next = key_state_advance(&state, check, event);
+    atomic_store(&creation->upstream->memory->pins[idx].state, state);
+    creation->step = next < KEY_DONE ? next : KEY_FIND;
+    if (next == KEY_DONE || next == KEY_LATER) {
+        creation->is_due[creation->key_idx++] = next == KEY_LATER;
     }
-    (void)uv_timer_start(&creation->timer, ask, pause_ms, 0);
+    (void)uv_timer_start(&creation->timer, ask, next > KEY_DONE ? PAUSE_MS : 0, 0);
 }
 
 /* Fills creation->request for the current step, and returns its method. */
@@ -198,22 +150,22 @@ static const char *make_call(struct agent_creation *creation, const struct agent
     const struct agent_key *key = pin != NULL ? pin : listed;
     memcpy(creation->name, key->name.ptr, key->name.len);
     creation->name[key->name.len] = '\0';
-    if (creation->step == AGENT_KEY_FIND && has_started(creation) &&
-        !agent_creation_can_restore(creation, listed)) {
+    if (creation->step == KEY_FIND && has_started(creation) &&
+        !key_state_can_restore(state_of(creation, creation->key_idx))) {
         novakms__v1__describe_key_request__init(&creation->request.find);
         creation->request.find.name = creation->name;
         return "DescribeKey";
     }
-    if (creation->step == AGENT_KEY_READ || creation->step == AGENT_KEY_COMPARE) {
+    if (creation->step == KEY_READ || creation->step == KEY_COMPARE) {
         (void)snprintf(creation->selected, sizeof(creation->selected), "%s@%" PRIu32,
                        creation->name, key->generation);
         novakms__v1__get_public_key_request__init(&creation->request.read);
         creation->request.read.name =
-            creation->step == AGENT_KEY_READ ? creation->name : creation->selected;
+            creation->step == KEY_READ ? creation->name : creation->selected;
         creation->request.read.version = 1;
         return "GetPublicKey";
     }
-    creation->step = AGENT_KEY_CREATE;
+    creation->step = KEY_CREATE;
     Novakms__V1__CreateKeyRequest *request = &creation->request.create;
     novakms__v1__create_key_request__init(request);
     request->name = creation->name;
@@ -234,7 +186,7 @@ static void ask(uv_timer_t *timer) {
     const struct agent_key_list *keys = keys_of(creation);
     const bool is_new_round = creation->key_idx == 0;
     if (!agent_upstream_is_serving(creation->upstream)) {
-        creation->step = AGENT_KEY_FIND;
+        creation->step = KEY_FIND;
         return; /* agent_creation_resume continues. */
     }
     while (creation->key_idx < keys->count && !creation->is_due[creation->key_idx]) {
@@ -287,34 +239,43 @@ void agent_creation_resume(struct agent_creation *creation) {
     wake(creation);
 }
 
-void agent_creation_check(struct agent_creation *creation, const struct agent_key *key) {
-    creation->is_due[key - keys_of(creation)->at] = true;
+/* Also checks the keys that show another master secret, because the right one may have returned. */
+static void check_soon(struct agent_creation *creation, const struct agent_key *key) {
     for (size_t i = 0; i < keys_of(creation)->count; i++) {
-        if (shows_other_secret(creation, i)) {
+        if (&keys_of(creation)->at[i] == key || state_of(creation, i).match == KEY_OTHER_SECRET) {
             creation->is_due[i] = true;
         }
     }
     wake(creation);
 }
 
+enum key_verdict agent_creation_judge(struct agent_creation *creation, const struct agent_key *key,
+                                      enum key_reply reply) {
+    struct key_state state = state_of(creation, (size_t)(key - keys_of(creation)->at));
+    for (size_t i = 0; i < keys_of(creation)->count; i++) {
+        if (state_of(creation, i).match == KEY_OTHER_SECRET) {
+            state.match = KEY_OTHER_SECRET;
+        }
+    }
+    const enum key_verdict verdict = key_state_judge(state, reply);
+    if (verdict >= KEY_SUSPECT) {
+        check_soon(creation, key);
+    }
+    return verdict;
+}
+
 void agent_creation_note_refused(void *ctx, const struct client_raw *raw) {
-    const struct agent_creation *creation = ctx;
+    struct agent_creation *creation = ctx;
+    const char *name =
+        raw->service == &novakms__v1__key_service__descriptor ? guard_name_of(raw->request) : NULL;
     /* Failed checks would otherwise schedule each other without end. */
-    if (raw->request == &creation->request.base ||
-        raw->service != &novakms__v1__key_service__descriptor) {
+    if (name == NULL || raw->request == &creation->request.base) {
         return;
     }
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(raw->request->descriptor, "name");
-    if (field == NULL) {
-        return;
-    }
-    const char *name = NULL;
-    memcpy(&name, (const uint8_t *)raw->request + field->offset, sizeof(name));
     const struct span parent = { (const uint8_t *)name, strcspn(name, "@#") };
     const struct agent_key *key = agent_key_list_find(keys_of(creation), parent);
     if (key != NULL) {
-        agent_creation_check(ctx, key);
+        check_soon(creation, key);
     }
 }
 

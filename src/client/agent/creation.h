@@ -17,7 +17,7 @@ struct agent_creation {
     struct agent_call *call;          /* NULL: none is in flight. */
     bool is_due[AGENT_KEY_COUNT_MAX]; /* The key is to be checked. */
     size_t key_idx;
-    enum { AGENT_KEY_FIND, AGENT_KEY_CREATE, AGENT_KEY_READ, AGENT_KEY_COMPARE } step;
+    enum key_step step;
     char name[NAMED_KEY_NAME_BYTES_MAX + 1];
     char selected[NAMED_KEY_NAME_BYTES_MAX + sizeof("@4294967295")];
     union {
@@ -32,19 +32,16 @@ struct agent_creation {
 void agent_creation_init(struct agent_creation *creation, uv_loop_t *loop);
 /* Call it whenever the upstream starts serving. Checks all keys. */
 void agent_creation_resume(struct agent_creation *creation);
-/* Schedules a check of a key in the options' list, and of the key pairs that show another master secret. A key is
- * checked at most once a second. */
-void agent_creation_check(struct agent_creation *creation, const struct agent_key *key);
-/* The upstream's key_refused_cb, for the struct agent_creation in ctx. Checks the key that the request names. */
+/* The upstream's key_refused_cb, for the struct agent_creation in ctx. Checks the key that the request names,
+ * at most once a second. */
 void agent_creation_note_refused(void *ctx, const struct client_raw *raw);
 /* Returns the pin of a key in the options' list, borrowed. NULL if version 1 was disabled, or if it is a rotated
  * cipher's and its generation is unknown. */
 const struct agent_key *agent_creation_pin(const struct agent_creation *creation,
                                            const struct agent_key *key);
-/* Returns true if the last check found another key under the name, and could not derive the pinned key pair.
- * Also true while any pinned key pair shows that the cluster has another master secret. */
-bool agent_creation_is_foreign(const struct agent_creation *creation, const struct agent_key *key);
-/* Returns true if the key would be created again if it were lost. */
-bool agent_creation_can_restore(const struct agent_creation *creation, const struct agent_key *key);
+/* Returns what the AWS KMS port does with a call of a key in the options' list, and schedules a check if the verdict
+ * calls for one. While any key shows that the cluster has another master secret, all keys count as changed. */
+enum key_verdict agent_creation_judge(struct agent_creation *creation, const struct agent_key *key,
+                                      enum key_reply reply);
 /* Call it before closing the upstream. *creation must stay valid for one more loop iteration. */
 void agent_creation_close(struct agent_creation *creation);

@@ -27,11 +27,11 @@ static RC cannot_make(const char *path, struct status *why) {
 static RC choose_path(struct agent_listeners *listeners, const struct agent_options *o,
                       struct status *why) {
     (void)snprintf(listeners->dir, sizeof(listeners->dir), "/tmp/novakms-%u%s", geteuid(),
-                   o->command == NULL ? "" : "-XXXXXX");
-    if (o->command != NULL && mkdtemp(listeners->dir) == NULL) {
+                   agent_has_task(o) ? "-XXXXXX" : "");
+    if (agent_has_task(o) && mkdtemp(listeners->dir) == NULL) {
         return cannot_make(listeners->dir, why);
     }
-    listeners->is_temporary = o->command != NULL;
+    listeners->is_temporary = agent_has_task(o);
     (void)snprintf(listeners->path, sizeof(listeners->path), "%.64s/agent.sock", listeners->dir);
     return OK;
 }

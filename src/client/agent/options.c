@@ -92,6 +92,8 @@ static const struct cli_option options[] = {
       "NAME=TYPE[,generation=N], for a key pair also [,public][,public-key=HEX], with up to 64 "
       "different names. TYPE is " NAMED_KEY_TYPE_NAMES,
       "Create this named key before COMMAND starts. May be repeated." },
+    { "list-keys", NULL, NULL, 0, parse_flag, FIELD(lists_keys), NULL,
+      "Print the app's keys for novakmsctl app init --from; then run COMMAND, or exit." },
     { "no-selectors", NULL, NULL, 0, parse_flag, FIELD(refuses_selectors), NULL,
       "Refuse key names with an @, for programs that put user input into them." },
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
@@ -198,6 +200,11 @@ static RC read_app(struct agent_options *o, struct status *why) {
                     "--app and --key exclude each other. Take the keys over with novakmsctl app "
                     "init --from.");
     }
+    if (o->lists_keys) {
+        return FAIL(why, INVALID,
+                    "--app and --list-keys exclude each other. novakmsctl app show prints the "
+                    "file's keys.");
+    }
     if (o->odyn_url != NULL && o->where.identity != NULL) {
         return check_identity(o, why);
     }
@@ -210,6 +217,14 @@ static RC read_app(struct agent_options *o, struct status *why) {
     if (file.is_bound && o->app_id != 0 && o->app_id != file.app_id) {
         return FAIL(why, INVALID,
                     "--app-id differs from the application file's; remove the option.");
+    }
+    for (size_t i = 0; i < file.key_count && o->aws_port.is_wanted; i++) {
+        if (span_has_prefix(span_str(file.keys[i].name), SPAN_LIT(AWS_ALIAS_PREFIX))) {
+            return FAIL(why, INVALID,
+                        "line %zu of the application file: with --aws-kms-port, no key's name may "
+                        "begin with alias/, because the key id alias/NAME means the key NAME.",
+                        file.keys[i].line);
+        }
     }
     o->app = &file;
     return OK;

@@ -29,6 +29,7 @@ struct agent_options {
     const char *app_path;       /* NULL: not given. */
     const struct app_file *app; /* Its contents, in static memory; or NULL. */
     bool refuses_selectors;
+    bool lists_keys;
     struct agent_port grpc_port;
     struct agent_port platform_port;
     struct agent_port aws_port;
@@ -38,6 +39,10 @@ struct agent_options {
 
 /* Fills *out, and reads the application file. Opens no connection. Errors: INVALID, and those of client_app_read. */
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[], struct status *why);
+/* Returns true if the agent exits by itself, after COMMAND or --list-keys. Otherwise it serves until a signal. */
+static inline bool agent_has_task(const struct agent_options *o) {
+    return o->command != NULL || o->lists_keys;
+}
 /* Returns true if the environment entry "NAME=value" is one of the agent's settings. */
 bool agent_is_setting(const char *entry);
 /* Returns true if --secrets-env lists the name of the environment entry "NAME=value". */

@@ -43,6 +43,7 @@ struct parent {
     pid_t application;
     uint64_t application_at_ms; /* Its latest start time, or NEVER. */
     bool is_held;               /* The application is waiting for keys or secrets. */
+    bool has_listed;
     bool is_over;
     int exit_code;
 };
@@ -100,25 +101,47 @@ static const char *missing(const struct parent *p) {
         !atomic_load(&p->memory->has_keys)) {
         return "keys";
     }
+    if (p->options->lists_keys && atomic_load(&p->memory->listing_len) == 0) {
+        return "listing of the keys";
+    }
     return p->secrets != NULL && !atomic_load(&p->secrets->is_complete) ? "secrets" : NULL;
 }
 
 static bool has_requirements(const struct agent_options *o) {
-    return o->app_id != 0 || o->keys.count > 0 || o->app != NULL || o->secret_names != NULL;
+    return o->app_id != 0 || o->keys.count > 0 || o->app != NULL || o->lists_keys ||
+           o->secret_names != NULL;
+}
+
+/* Only the parent prints, so that a restart of the agent cannot repeat or cut off the listing. */
+static RC print_listing(struct parent *p) {
+    const size_t len = p->has_listed ? 0 : atomic_load(&p->memory->listing_len);
+    p->has_listed = true;
+    for (size_t at = 0; at < len;) {
+        const ssize_t written = write(p->first_stdout, p->memory->listing + at, len - at);
+        if (written <= 0) {
+            LOG(ERROR, "agent.key", "the listing cannot be printed: %s", strerror(errno));
+            return ERR(IO);
+        }
+        at += (size_t)written;
+    }
+    return OK;
 }
 
 static void start_application(struct parent *p) {
+    char *const *command = p->options->command;
     const char *lacking = missing(p);
     if (lacking != NULL) {
-        LOG(ERROR, "agent.wait", "no %s within --wait: %s is not started", lacking,
-            p->options->command[0]);
+        LOG(ERROR, "agent.wait", "no %s within --wait: %s is not %s", lacking,
+            command != NULL ? command[0] : "the listing", command != NULL ? "started" : "printed");
+    }
+    const bool has_failed = lacking != NULL || print_listing(p).err != E_OK;
+    if (has_failed || command == NULL) {
         p->is_over = true;
-        p->exit_code = AGENT_EXIT_NOT_STARTED;
+        p->exit_code = has_failed ? AGENT_EXIT_NOT_STARTED : 0;
         return;
     }
     if (p->is_held && !has_requirements(p->options)) {
-        LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway",
-            p->options->command[0]);
+        LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway", command[0]);
     }
     p->is_held = false;
     const pid_t child = fork_bound(SIGTERM);
@@ -183,6 +206,9 @@ static bool asks_to_stop(int number) {
 
 /* The agent has news. Lets the application start, unless it waits for more or never can. */
 static void release(struct parent *p) {
+    if (p->is_over) {
+        return;
+    }
     if (atomic_load(&p->memory->has_conflict)) {
         LOG(ERROR, "agent.wait", "the application file contradicts an existing key");
         p->is_over = true;
@@ -206,7 +232,7 @@ static void take_signal(struct parent *p, const siginfo_t *info) {
         }
     } else if (!p->is_over && asks_to_stop(number)) {
         p->is_over = true;
-        p->exit_code = p->options->command == NULL ? 0 : EXIT_SIGNAL_BASE + number;
+        p->exit_code = agent_has_task(p->options) ? EXIT_SIGNAL_BASE + number : 0;
     }
 }
 
@@ -245,15 +271,15 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
 
 static void supervise(struct parent *p) {
     const struct agent_options *o = p->options;
-    p->is_held = o->command != NULL && (o->wait_ms > 0 || has_requirements(o));
-    const bool has_time_limit = o->command != NULL && (o->wait_ms > 0 || !has_requirements(o));
+    p->is_held = agent_has_task(o) && (o->wait_ms > 0 || has_requirements(o));
+    const bool has_time_limit = agent_has_task(o) && (o->wait_ms > 0 || !has_requirements(o));
     p->application_at_ms = has_time_limit ? clock_mono_ms() + o->wait_ms : NEVER;
     while (!p->is_over) {
         watch_socket(p);
         if (p->agent == 0 && clock_mono_ms() >= p->agent_at_ms) {
             start_agent(p);
         }
-        if (p->options->command != NULL && clock_mono_ms() >= p->application_at_ms) {
+        if (clock_mono_ms() >= p->application_at_ms) {
             start_application(p);
         }
         const uint64_t until_ms = earlier(clock_mono_ms() + WATCH_MS, p->application_at_ms);
@@ -279,8 +305,9 @@ static RC prepare(struct parent *p) {
     /* Standard output is the application's alone: the log goes to standard error. */
     p->first_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     ENSURE(p->first_stdout >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, IO);
-    p->memory =
-        mmap(NULL, sizeof(*p->memory), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    const size_t bytes =
+        sizeof(*p->memory) + (p->options->lists_keys ? AGENT_LISTING_BYTES_MAX : 0);
+    p->memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ENSURE(p->memory != MAP_FAILED, NOMEM);
     return p->options->secret_names == NULL ? OK : agent_secrets_map(&p->secrets);
 }

@@ -9,7 +9,7 @@
 /* As in env(1) and timeout(1). Few applications use this status. */
 #define AGENT_EXIT_NOT_STARTED 125
 
-/* Returns when the application has exited or, without an application, on a signal to stop.
+/* Returns when the application has exited or, without an application, after --list-keys or a signal to stop.
  * *exit_code is the application's status, or 128 plus the signal number. On error nothing was
  * started. */
 RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why);

@@ -11,6 +11,7 @@
 #include "agent/app_wallet.h"
 #include "agent/aws.h"
 #include "agent/http_port.h"
+#include "agent/listing.h"
 #include "agent/platform.h"
 #include "agent/relay.h"
 #include "base/log.h"
@@ -43,6 +44,8 @@ struct agent {
     struct agent_fetch fetch;
     struct agent_creation creation;
     struct agent_app app;
+    struct agent_listing listing;
+    struct agent_aws aws_keys;
     struct agent_relay relays[RELAY_COUNT];
     struct agent_http_port platform;
     struct agent_http_port aws;
@@ -98,7 +101,8 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
         (struct rpc_service){ .service = agent_app_service(&a->app), .is_public = true };
     agent_platform_add_routes(&a->platform.site, &a->upstream);
     agent_app_wallet_add_routes(&a->platform.site, &a->upstream);
-    agent_aws_add_routes(&a->aws.site, &a->creation);
+    a->aws_keys = (struct agent_aws){ &a->app, &a->creation };
+    agent_aws_add_routes(&a->aws.site, &a->aws_keys);
     TRY(agent_http_port_init(&a->platform, loop, "the platform's port", PLATFORM_CONN_COUNT_MAX));
     return agent_http_port_init(&a->aws, loop, "the AWS KMS port", AGENT_HTTP_CONN_COUNT_MAX);
 }
@@ -124,6 +128,7 @@ static void start_upstream(void *ctx) {
     agent_creation_init(&a->creation, net_io_loop(a->platform.io));
     agent_app_init(&a->app, net_io_loop(a->platform.io));
     agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
+    agent_listing_start(&a->listing, net_io_loop(a->platform.io));
     agent_fetch_start(&a->fetch, net_io_loop(a->platform.io));
     tell_done(a);
 }
@@ -147,6 +152,7 @@ static void close_upstream(void *ctx) {
     uv_close((uv_handle_t *)&a->wiper, NULL);
     agent_creation_close(&a->creation);
     agent_app_close(&a->app);
+    agent_listing_close(&a->listing);
     agent_fetch_close(&a->fetch);
     agent_upstream_close(&a->upstream, a, tell_done);
 }
@@ -243,6 +249,7 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
                                           .ctx = &a };
     a.app = (struct agent_app){ .upstream = &a.upstream, .decided_cb = tell_parent };
     a.creation = (struct agent_creation){ .upstream = &a.upstream, .complete_cb = tell_parent };
+    a.listing = (struct agent_listing){ .upstream = &a.upstream, .complete_cb = tell_parent };
     a.fetch = (struct agent_fetch){ .upstream = &a.upstream,
                                     .secrets = secrets,
                                     .complete_cb = tell_parent };

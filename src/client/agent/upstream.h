@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 
+#include "agent/key_state.h"
 #include "agent/options.h"
 #include "libnovakms/keeper.h"
 #include "libnovakms/raw.h"
@@ -14,20 +15,12 @@
 #define AGENT_CALL_COUNT_MAX 1024u
 #define AGENT_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
-/* How the cluster's key compares with a key of --key. */
-enum agent_match {
-    AGENT_MATCH_SAME,
-    AGENT_MATCH_OTHER_KEY,    /* Another key has the name. */
-    AGENT_MATCH_OTHER_SECRET, /* The master secret differs, and so do all other keys. */
-};
+#define AGENT_LISTING_BYTES_MAX APP_FILE_BYTES_MAX
 
 /* A key of --key, completed with the generation and public key that its version 1 had when first seen. */
 struct agent_pin {
-    struct agent_key key;
-    atomic_bool is_set; /* key is valid, and never changes again. */
-    /* As of the last check: */
-    atomic_bool is_disabled; /* Version 1 may have leaked, so it must not be created again. */
-    _Atomic enum agent_match match;
+    struct agent_key key; /* Valid once state.is_pinned, and never changed afterwards. */
+    _Atomic struct key_state state;
 };
 
 /* What survives a restart of the agent, in memory shared with the parent. Not secret. */
@@ -39,10 +32,12 @@ struct agent_memory {
     atomic_uint_least64_t first_app_id;         /* The first that was accepted, or 0. */
     struct agent_pin pins[AGENT_KEY_COUNT_MAX]; /* In the order of --key. */
     struct guard_seen seen[APP_KEY_COUNT_MAX];  /* Only the agent process uses it. */
-    atomic_bool
-        has_keys; /* A node has accepted the instance, and all keys of --key or --app exist. */
-    atomic_bool
-        has_conflict; /* A key of --app exists as another key, so the application must not start. */
+    /* A node has accepted the instance, and all keys of --key or --app exist. */
+    atomic_bool has_keys;
+    /* A key of --app exists as another key, so the application must not start. */
+    atomic_bool has_conflict;
+    atomic_size_t listing_len; /* 0 until the listing is complete; it never changes afterwards. */
+    uint8_t listing[];         /* With --list-keys, AGENT_LISTING_BYTES_MAX bytes. */
 };
 
 /* Embed it in its owner, which sets the fields up to ctx (they must outlive it) and zeroes the

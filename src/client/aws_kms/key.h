@@ -30,11 +30,6 @@ const char *aws_account_format(uint64_t account, char text[static AWS_ACCOUNT_TE
 /* Returns the region in an Authorization header's credential scope, borrowed, or else us-east-1. */
 struct span aws_region_of(struct span authorization);
 
-/* Returns the version that signs. It is never the newest, because a rotation would change an address. */
-static inline uint32_t aws_signing_version(const struct aws_key_id *id) {
-    return id->version == 0 ? 1 : id->version;
-}
-
 struct aws_spec {
     const char *name;      /* The KeySpec. */
     const char *algorithm; /* The only algorithm of such a key. */

@@ -223,7 +223,8 @@ static RC read_list(const struct parser *p) {
     if (has(p, LIMIT)) {
         TRY(read_number(p, LIMIT, 1, LIMIT_MAX, &p->out->limit));
     }
-    if (has(p, MARKER) && read_number(p, MARKER, 1, LIMIT_MAX, &p->out->first_idx).err != E_OK) {
+    if (has(p, MARKER) &&
+        read_number(p, MARKER, 1, AWS_MARKER_MAX, &p->out->first_idx).err != E_OK) {
         return AWS_FAIL(p->error, "InvalidMarker", "Marker must be a response's NextMarker");
     }
     return OK;
@@ -333,8 +334,7 @@ RC aws_request_fit(struct aws_request *request, enum named_key_type type, struct
                         spec->algorithm);
     }
     if (!spec->signs && request->id.version != 0) {
-        return AWS_FAIL(error, "Validation",
-                        "only a signing key's id may name a version; encryption uses the newest");
+        return AWS_FAIL(error, "Validation", "only a signing key's id may name a version");
     }
     if (request->is_digest && (type == NAMED_KEY_ED25519 || request->input.len != SHA256_BYTES)) {
         return AWS_FAIL(error, "Validation", "a DIGEST must have 32 bytes, and is only for ECDSA");

@@ -7,6 +7,8 @@
 #include "base/arena.h"
 #include "base/status.h"
 
+#define AWS_MARKER_MAX 1024u
+
 enum aws_operation {
     AWS_ENCRYPT,
     AWS_DECRYPT,
@@ -40,7 +42,15 @@ struct aws_request {
     uint32_t data_key_len;
     uint32_t limit;     /* Of ListKeys. */
     uint32_t first_idx; /* ListKeys's Marker. */
+    /* What an id without a version means. 0: the newest version of a cipher, and version 1 of a signing key. */
+    uint32_t current_version;
 };
+
+/* Returns the version that signs. It never follows the node's newest, because a rotation would change an address. */
+static inline uint32_t aws_signing_version(const struct aws_request *request) {
+    const uint32_t unnamed = request->current_version != 0 ? request->current_version : 1;
+    return request->id.version != 0 ? request->id.version : unnamed;
+}
 
 /* Parses the X-Amz-Target header and the body. The caller sets arena, id.account and id.region, and zeroes the
  * rest of *request and *error. INVALID with *error; NOMEM. */

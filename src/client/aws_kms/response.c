@@ -119,11 +119,13 @@ static RC put_public_key(struct json *j, const struct aws_result *result) {
     return OK;
 }
 
-static RC put_metadata(struct json *j, const struct aws_key_id *id, const struct aws_result *result,
-                       struct aws_error *error) {
+static RC put_metadata(struct json *j, const struct aws_request *request,
+                       const struct aws_result *result, struct aws_error *error) {
     const struct aws_spec *spec = aws_spec_of(result->type);
     ENSURE(spec != NULL, MALFORMED);
-    const uint32_t version = spec->signs ? aws_signing_version(id) : result->newest_version;
+    const struct aws_key_id *id = &request->id;
+    const bool uses_newest = !spec->signs && request->current_version == 0;
+    const uint32_t version = uses_newest ? result->newest_version : aws_signing_version(request);
     if (version > result->newest_version) {
         return AWS_FAIL(error, "NotFound", "the key's newest version is %" PRIu32,
                         result->newest_version);
@@ -175,7 +177,7 @@ static RC put_result(struct json *j, const struct aws_request *request,
         put_spec(j, spec);
         return put_public_key(j, result);
     case AWS_DESCRIBE_KEY:
-        return put_metadata(j, &request->id, result, error);
+        return put_metadata(j, request, result, error);
     case AWS_LIST_KEYS:
         break;
     }
