@@ -348,11 +348,8 @@ static void test_node_with_a_new_wallet(void **state) {
 
 static void decline_on_second(const struct scripted_request *r) {
     const struct world *w = net_io_loop(net_conn_io(r->conn))->data;
-    if (w->servers[0].request_count == 0) {
-        scripted_fail(r, STATUS_UNAVAILABLE, "not ready", NULL);
-    } else {
-        scripted_fail(r, STATUS_UNIMPLEMENTED, "too old", NULL);
-    }
+    const bool is_first = w->servers[0].request_count > 0;
+    scripted_fail(r, is_first ? STATUS_UNIMPLEMENTED : STATUS_UNAVAILABLE, "declined", NULL);
 }
 
 /* The error of a node that has left meanwhile must not hide that of the node which has joined. */
@@ -366,14 +363,13 @@ static void test_list_is_refreshed_after_an_error_and_a_rejection(void **state) 
                                     add_node(2, FIRST_SEED + 1, urls[1]) };
     open_with(w, chain_cfg());
     w->answer = decline_on_second;
-    get_fails(w, NOVAKMS_UNAVAILABLE, "not ready");
+    get_fails(w, NOVAKMS_UNAVAILABLE, "declined");
     fake_lock(live.fake);
-    old[0]->facts.status = AUTH_INSTANCE_STOPPED;
-    old[1]->facts.status = AUTH_INSTANCE_STOPPED;
+    old[0]->facts.status = old[1]->facts.status = AUTH_INSTANCE_STOPPED;
     fake_unlock(live.fake);
     (void)add_node(3, FIRST_SEED, urls[0]);
     age_list(w, 2 * CLIENT_LIST_RECENT_MS);
-    get_fails(w, NOVAKMS_UNIMPLEMENTED, "too old");
+    get_fails(w, NOVAKMS_UNIMPLEMENTED, "declined");
     close_chain_world(w);
 }
 
