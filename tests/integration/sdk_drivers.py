@@ -15,7 +15,7 @@ takes these compound methods, whose arguments are beside "method":
     BecomeUser (uid)                           calls setuid: {"uid"}, or {"disabled": why}
 
 A failed item of BatchPut has a stamp if it is maybeExecuted. sdk_keys.py describes the orders for named
-keys, and sdk_features.py some more.
+keys, sdk_app.py those for a connected client, and sdk_features.py some more.
 
 A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
 (write without end, four at a time) and Count (how those went).
@@ -80,10 +80,11 @@ def running(*command: Any, **options: Any) -> Iterator["subprocess.Popen[str]"]:
 
 
 @contextlib.contextmanager
-def agent(node: harness.Node, socket: Path) -> Iterator[Path]:
+def agent(node: harness.Node, socket: Path, *options: Any) -> Iterator[Path]:
     """A real agent, from when it has keys to give."""
     with running(program("novakms-agent"), "--dev-dir", node.dir, "--socket", socket, "--wait", "2m",
-                 "--", "sh", "-c", "echo {}; exec cat", env=harness.plain_environment()) as process:
+                 *options, "--", "sh", "-c", "echo {}; exec cat",
+                 env=harness.plain_environment()) as process:
         Driver(process).hear()
         yield socket
 

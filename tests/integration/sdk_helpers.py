@@ -11,9 +11,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import earlier_node
 import harness
+import sdk_app
 from harness import DEADLINE_S, eventually
 from sdk_drivers import DRIVERS, PYTHON, Driver, Workshop, blocks, shell
+from sdk_keys import address_of
 
 PAGE = "docs/developers/testing.md"
 PROGRAMS = harness.BUILD / "bin"
@@ -117,10 +120,21 @@ def explains_a_failed_start(helper: Helper, folder: Path) -> None:
     assert "did not start: no keys within" in helper.failure(home, programs=folder, timeoutMs=100)
 
 
+def takes_a_production_file(helper: Helper, folder: Path) -> None:
+    file = sdk_app.write_file(folder, sdk_app.PRODUCTION_FILE)
+    with helper.start(folder / "home", app=os.path.relpath(file, helper.shop.dir),
+                      settings={"MASTER_SECRET_HEX": harness.MASTER_SECRET}) as process:
+        told = Driver(process).hear()
+    key = earlier_node.derive(bytes.fromhex(harness.MASTER_SECRET), 1001, "k")  # The file has nova-v1.
+    assert told["key"].lower() == key.hex() + address_of(sdk_app.wallet_key("users#42"))
+
+
 def runs_the_manuals_examples(helper: Helper, folder: Path) -> None:
     shop = helper.shop.dir
+    sdk_app.write_file(shop)
+    sdk_app.write_file(folder)
     if helper.language == "go":
-        assert "--- PASS: TestAValueIsStored" in shell("./helper -test.v -test.run=TestAValue", shop)
+        assert "--- PASS: TestEachUser" in shell("./helper -test.v -test.run=TestEachUser", shop)
     elif helper.language == "typescript":
         assert blocks(PAGE, "ts") == blocks("src/sdk/typescript/testing/README.md", "ts")
         (shop / "example.mjs").write_text(blocks(PAGE, "ts")[0])
@@ -134,4 +148,5 @@ def runs_the_manuals_examples(helper: Helper, folder: Path) -> None:
         assert "1 failed, 3 passed" in printed and printed.count("agent.ready") == 1, printed
 
 
-CHECKS = [runs_in_parallel_and_leaves_nothing, explains_a_failed_start, runs_the_manuals_examples]
+CHECKS = [runs_in_parallel_and_leaves_nothing, explains_a_failed_start, takes_a_production_file,
+          runs_the_manuals_examples]

@@ -8,6 +8,7 @@ from typing import Callable
 import pytest
 
 import manual
+import sdk_app
 from harness import ROOT, Node, Wallet
 from sdk_drivers import blocks, ctl, first_key, shell
 
@@ -36,8 +37,9 @@ def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path
     page = "src/sdk/%s/README.md" % folder
     url = (packages / "nova-kms").as_uri()
     (tmp_path / file).write_text(blocks(page, language)[0])
+    sdk_app.write_file(tmp_path)
     lines = [begin, blocks(page, "sh")[way],
-             'novakms-agent --dev-dir "$KMS" --socket "$PWD/a/socket" -- ' + run]
+             'novakms-agent --app novakms.app --dev-dir "$KMS" --socket "$PWD/a/socket" -- ' + run]
     printed = shell("\n".join(lines), tmp_path, KMS=node.dir, PACKAGES=packages,
                     REPOSITORY=GO_REPOSITORY if folder == "go" else url, GIT_ALLOW_PROTOCOL="file:https",
                     GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="url.%s.insteadOf" % url,
@@ -48,6 +50,7 @@ def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path
 @pytest.mark.parametrize("runner", ["vitest@2.1.9", "jest@29.7.0"])
 def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner: str) -> None:
     source = blocks("docs/developers/testing.md", "ts")[0]
+    sdk_app.write_file(tmp_path)
     if runner.startswith("vitest"):
         (tmp_path / "app.test.mjs").write_text(source.replace("node:test", "vitest"))
     else:

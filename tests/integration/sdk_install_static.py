@@ -17,6 +17,7 @@ import pytest
 
 import harness
 import manual
+import sdk_app
 from sdk_drivers import BUILD_SECONDS_MAX, blocks, first_key, shell
 
 sys.path.append(str(harness.ROOT / "tools/release"))
@@ -83,6 +84,7 @@ def has_the_programs(folder: Path) -> bool:
 
 def test_pip_install_and_pytest(user: User) -> None:
     assert [PIP_INSTALL] == blocks("src/sdk/python/testing/README.md", "sh")
+    sdk_app.write_file(user.project)
     (user.project / "test_app.py").write_text(blocks(TESTING, "python")[0])
     printed = user.run("/usr/bin/python3 -m venv env; . env/bin/activate\n" + PIP_INSTALL + SIGNAL)
     assert "status 7" in printed and has_the_programs(user.project / "env/bin")
@@ -100,6 +102,7 @@ def test_the_readmes_extras_name_the_wheel_with_the_agent(tmp_path: Path) -> Non
 
 def test_npm_install_and_node_test(user: User) -> None:
     assert [NPM_INSTALL] == blocks("src/sdk/typescript/testing/README.md", "sh")
+    sdk_app.write_file(user.project)
     (user.project / "app.test.mjs").write_text(blocks(TESTING, "ts")[0])
     printed = user.run("echo {} >package.json\n" + NPM_INSTALL + "PATH=node_modules/.bin:$PATH" + SIGNAL)
     assert "status 7" in printed and has_the_programs(user.project / "node_modules/.bin")
@@ -148,6 +151,7 @@ def test_the_tutorials_dockerfile(make_node: Any, store: Store, tmp_path: Path, 
                                   language: str, file: str, begin: str) -> None:
     context = tmp_path / "context"
     context.mkdir()
+    sdk_app.write_file(context)
     (context / file).write_text(blocks(f"src/sdk/{folder}/README.md", language)[0])
     shell(begin + manual.COPY_PACKAGES[index], context, PACKAGES=PACKAGES)
     if folder == "typescript":  # A development dependency, whose file the image's build cannot see.

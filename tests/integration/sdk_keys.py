@@ -272,6 +272,7 @@ CHECKS = [check_the_life_of_a_key, check_encryption, check_stock_age_encrypts_to
 # EIP-7702, because Go 1.19 must compile it.
 LIBRARIES = {"web3.py": ("python", [0, 1, 2, 4]), "viem": ("typescript", [0, 1, 2, 4]),
              "ethers": ("typescript", [0, 1, 2, 4]), "go-ethereum": ("go", [0, 1, 2, 4])}
+WALLET_LIBRARIES = {**LIBRARIES, "eth-account": ("asyncio", [4])}
 TYPED_DATA = {
     "types": {"EIP712Domain": [{"name": "name", "type": "string"},
                                {"name": "chainId", "type": "uint256"}],
@@ -281,16 +282,22 @@ TYPED_DATA = {
 
 
 def check_transactions_are_mined(app: App, chain: chains.Chain, library: str) -> None:
-    types = LIBRARIES[library][1]
     app.create(library, "secp256k1", is_public=True)
     address = verified_key(app, library)["address"]
     app.ok("Signer", library, version=1)
     app.ok("RotateKey", library)
     key = private_key(APP_ID, f"{app.sdk}/{library}", TYPES["secp256k1"], 1)
-    to = "0x" + ("%040d" % list(LIBRARIES).index(library)).replace("0", "7")
+    check_the_signers_transactions(app.callers[app.sdk], chain, library, key, address)
+
+
+def check_the_signers_transactions(call: Caller, chain: chains.Chain, library: str, key: bytes,
+                                   address: str) -> None:
+    types = WALLET_LIBRARIES[library][1]
+    to = "0x%040d" % int.from_bytes(keccak256(key)[:16], "big")  # Digits need no checksum.
     chain.fund(address)
-    result = app.ok("Ethereum", library, library=library, url=chain.url, chainId=CHAIN_ID, to=to,
-                    message="grüß dich", typedData=TYPED_DATA, privateKey="0x" + key.hex())
+    result = call("Ethereum", dict(library=library, url=chain.url, chainId=CHAIN_ID, to=to,
+                                   message="grüß dich", typedData=TYPED_DATA,
+                                   privateKey="0x" + key.hex()))
     assert result["address"] == address and address.lower() == address_of(key)
     assert result["signatures"] == result["expected"]
     receipts = [chain.wait(tx) for tx in result["hashes"]]

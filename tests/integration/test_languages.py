@@ -23,6 +23,7 @@ import pytest
 
 import chain as chains
 import harness
+import sdk_app
 import sdk_cases
 import sdk_features
 import sdk_frames
@@ -379,6 +380,41 @@ def test_named_keys_after_failures(sdk: Driver, scripted: Driver) -> None:
     sdk_keys.check_failures(sdk, scripted)
 
 
+# --- an application file -----------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def app_socket(shop: Workshop, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """It has its own node, because the cookbooks create other versions of the file's keys."""
+    node = Node(tmp_path_factory.mktemp("node"))
+    with agent(node, shop.dir / "agent/app", "--app", sdk_app.write_file(shop.dir)) as path:
+        yield path
+    node.stop()
+
+
+@pytest.mark.parametrize("name", SDKS)
+def test_connect_and_wallets(callers: Any, agent_socket: Path, app_socket: Path, name: str) -> None:
+    error = callers[name]("Connect", {"socket": str(agent_socket)})
+    assert error["code"] == harness.FAILED_PRECONDITION and "no application file" in error["message"]
+    assert callers[name]("Connect", {"socket": str(app_socket)}) == {"ok": True}
+    for check in sdk_app.CHECKS:
+        check(callers[name])
+
+
+def test_connect_uses_the_files_settings(callers: Any, scripted: Driver, path: Path) -> None:
+    for name in SDKS:
+        sdk_app.check_settings(callers[name].__self__, scripted, path)
+
+
+@pytest.mark.parametrize("library", sdk_keys.WALLET_LIBRARIES)
+def test_a_wallets_transactions_are_mined(callers: Any, app_socket: Path, chain: chains.Chain,
+                                          library: str) -> None:
+    call = callers[sdk_keys.WALLET_LIBRARIES[library][0]]
+    call("Connect", {"socket": str(app_socket)})
+    address = call("Wallet", {"name": "users", "id": library})["address"]
+    key = sdk_app.wallet_key("users#" + library)
+    sdk_keys.check_the_signers_transactions(call, chain, library, key, address)
+
+
 # --- stock clients over time -------------------------------------------------------------------------
 
 def test_stock_clients_renew_under_load_and_outlive_a_node(shop: Workshop, make_node: Any,
@@ -475,12 +511,12 @@ def test_web_services_while_a_node_is_replaced(shop: Workshop) -> None:
 # --- the pages ---------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("language,folder", [("python", "python"), ("ts", "typescript"), ("go", "go")])
-def test_the_readmes_examples(shop: Workshop, node: Node, agent_socket: Path, language: str,
+def test_the_readmes_examples(shop: Workshop, node: Node, app_socket: Path, language: str,
                               folder: str) -> None:
     source, = blocks("src/sdk/%s/README.md" % folder, language)
-    assert "quorum" in source.lower()
-    printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
-    assert printed.split()[0] == first_key(node)
+    printed = shop.run_example(language, source, NOVAKMS_SOCKET=app_socket).lower().split()
+    assert printed[0] == sdk_keys.address_of(sdk_app.wallet_key("users#did%3Aprivy%3Aabc"))
+    assert first_key(node) in printed
 
 
 def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) -> None:

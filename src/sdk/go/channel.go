@@ -73,7 +73,7 @@ func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientC
 // *Error.
 func (s *agentSocket) call(ctx context.Context, method string, request, response any,
 	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	if err := checkName(request); err != nil {
+	if err := checkName(request, s.refusesSelectors); err != nil {
 		return err
 	}
 	if size := proto.Size(request.(proto.Message)); size > messageBytesMax {

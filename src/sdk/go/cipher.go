@@ -54,7 +54,7 @@ type CipherItem struct {
 // Format implements fmt.Formatter.
 func (i CipherItem) Format(out fmt.State, _ rune) { fmt.Fprintf(out, "{%d bytes}", len(i.Data)) }
 
-// Encrypt encrypts up to 1 MiB with the newest version of an XAES256GCM key.
+// Encrypt encrypts up to 1 MiB with the current version of an XAES256GCM key.
 func (c *Client) Encrypt(ctx context.Context, name string, plaintext []byte,
 	options *CipherOptions) ([]byte, error) {
 	r, err := c.keys.Encrypt(ctx, &pb.EncryptRequest{
@@ -72,7 +72,7 @@ func (c *Client) Decrypt(ctx context.Context, name string, ciphertext []byte,
 	return r.GetPlaintext(), err
 }
 
-// Rewrap re-encrypts a ciphertext with the newest version. The plaintext stays in the node.
+// Rewrap re-encrypts a ciphertext with the current version. The plaintext stays in the node.
 func (c *Client) Rewrap(ctx context.Context, name string, ciphertext []byte,
 	options *CipherOptions) ([]byte, error) {
 	r, err := c.keys.Rewrap(ctx, &pb.RewrapRequest{

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package novakms is the Go client of Nova KMS. It derives keys, signs, encrypts and stores data for an
-// enclave application, through the local novakms-agent.
+// enclave application, through the local novakms-agent. Start with Connect.
 //
 // Paths and keys are strings, which may hold any bytes. Options may be nil. A call whose context
 // has no deadline times out after 10 seconds.
@@ -105,22 +105,26 @@ type Client struct {
 	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
 	kdf        KDF        // For derivations without options.
+	generation uint32     // The same.
 	updates    *keyQueues // Only saves retries: the write's condition provides the atomicity.
 	waiters    *keyQueues // Of locks.
 	locks      *Client    // Has its own connection, so that renewals and releases do not queue behind other calls.
 }
 
 // New returns a client of the agent at $NOVAKMS_SOCKET, or else at /tmp/novakms-UID/agent.sock.
-func New() (*Client, error) {
-	if path := os.Getenv("NOVAKMS_SOCKET"); path != "" {
-		return NewAt(path)
-	}
-	return NewAt(fmt.Sprintf("/tmp/novakms-%d/agent.sock", os.Geteuid()))
-}
+func New() (*Client, error) { return NewAt(defaultSocket()) }
 
 // NewAt returns a client of the agent whose socket is at path.
-func NewAt(path string) (*Client, error) {
-	socket := newAgentSocket(path)
+func NewAt(path string) (*Client, error) { return open(newAgentSocket(path)) }
+
+func defaultSocket() string {
+	if path := os.Getenv("NOVAKMS_SOCKET"); path != "" {
+		return path
+	}
+	return fmt.Sprintf("/tmp/novakms-%d/agent.sock", os.Geteuid())
+}
+
+func open(socket *agentSocket) (*Client, error) {
 	client, err := newClient(socket)
 	if err != nil {
 		return nil, err
@@ -156,7 +160,7 @@ func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions
 // DeriveKey is like Derive, but also returns the newest generation of the master secret.
 func (c *Client) DeriveKey(ctx context.Context, path string, options *DeriveOptions) (DerivedKey, error) {
 	if options == nil {
-		options = &DeriveOptions{KDF: c.kdf}
+		options = &DeriveOptions{KDF: c.kdf, Generation: c.generation}
 	}
 	request, err := c.deriveRequest(path, *options)
 	if err != nil {
@@ -234,6 +238,10 @@ func (c *Client) deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest,
 	if o.KDF == NovaV1 && c.kdf != NovaV1 {
 		return nil, errorf(codes.InvalidArgument, "KDF: this client uses NovaV2, so set KDF: NovaV2 in the "+
 			"options; for a key of NovaV1, use the client that With(NovaV1, ...) returns")
+	}
+	if o.Generation == 0 && c.generation != 0 {
+		return nil, errorf(codes.InvalidArgument, "Generation: is 0, but the application file has %d; "+
+			"derive the key with the ConnectedClient, whose options can omit it", c.generation)
 	}
 	if o.Length < 0 || o.Length > math.MaxInt32 {
 		return nil, &Error{Code: codes.InvalidArgument, Message: "length: must be 1 to 1024 bytes"}

@@ -5,7 +5,7 @@ package novakms
 import "context"
 
 // With returns a client that derives keys with kdf, and uses durability for writes whose options have the
-// zero value, which is Local. New applications should pass NovaV2 and Quorum. For a call with NovaV1 or
+// zero value, which is Local. New applications should use Connect instead. For a call with NovaV1 or
 // Local, call With again: it is cheap, because both clients share their connections. Closing either closes
 // both.
 //

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -25,7 +26,7 @@ const (
 	Age        KeyType = "age"          // An X25519 recipient of age files.
 )
 
-// Newest, as a version of a named key, selects the newest version.
+// Newest, as a version of a named key, selects the newest version, or the application file's current version.
 const Newest = 0
 
 var keyTypes = map[KeyType]pb.KeyType{
@@ -164,8 +165,16 @@ func (c *Client) GetPublishedKey(ctx context.Context, appID uint64, name string,
 
 // checkName checks the request's name, if it has one. The agent would cut a name at a NUL, and so use another
 // key.
-func checkName(request any) error {
-	if named, ok := request.(interface{ GetName() string }); ok && !names.IsValid(names.TrimSelector(named.GetName())) {
+func checkName(request any, refusesSelectors bool) error {
+	named, ok := request.(interface{ GetName() string })
+	if !ok {
+		return nil
+	}
+	if parent, _, _ := strings.Cut(named.GetName(), "#"); refusesSelectors && strings.Contains(parent, "@") {
+		return errorf(codes.InvalidArgument,
+			"name: has an @, which would select another key. Pass a user's id to Wallet or User")
+	}
+	if !names.IsValid(names.TrimSelector(named.GetName())) {
 		return errorf(codes.InvalidArgument, names.Rule)
 	}
 	return nil

@@ -32,7 +32,7 @@ var signingTypes = map[KeyType]struct {
 
 // SignOptions are the options of Client.Sign.
 type SignOptions struct {
-	Version  uint32 // 0 means the newest.
+	Version  uint32 // 0 means the application file's current version, or else the newest.
 	IsDigest bool   // For P256: the data is the message's SHA-256 digest.
 }
 
@@ -96,6 +96,9 @@ func (s *Signer) PublicKey() PublicKey {
 	key.Raw = append([]byte(nil), key.Raw...)
 	return key
 }
+
+// Address returns the Ethereum address of a Secp256k1 key, and otherwise an empty string.
+func (s *Signer) Address() string { return s.key.Address }
 
 // Sign is Client.Sign with the pinned version.
 func (s *Signer) Sign(ctx context.Context, data []byte) ([]byte, error) {

@@ -30,6 +30,8 @@ const (
 
 // agentSocket connects to the agent, and explains why that failed.
 type agentSocket struct {
+	refusesSelectors bool // Set by Connect before the first call.
+
 	path    string
 	probing chan struct{} // A mutex that a context can stop waiting for.
 	foundAt time.Time     // When probe last found the agent. Under probing.

@@ -3,9 +3,11 @@
 import { once } from "node:events";
 import { withKms } from "novakms-testing";
 
+const options = JSON.parse(process.env.OPTIONS);
 await withKms(async (kms, { socket, devDir, log }) => {
-  const key = (await kms.derive("k", { timeoutMs: 120_000 })).toString("hex");
+  let key = (await kms.derive("k", { timeoutMs: 120_000 })).toString("hex");
+  if (options.app) key += (await kms.wallet("users", 42, { timeoutMs: 120_000 })).address;
   console.log(JSON.stringify({ socket, devDir, key, log: log() }));
   await once(process.stdin, "data");
   process.stdin.destroy();
-}, JSON.parse(process.env.OPTIONS));
+}, options);

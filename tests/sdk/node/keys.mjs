@@ -5,6 +5,7 @@ import { create, fromJson, toJson } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
 import { KmsError, ciphertextVersion } from "novakms";
 import { GetPublicKeyResponseSchema, KeyService, PublicKeyService } from "novakms/v1/keys_pb";
+import { connectedOrders } from "./connected.mjs";
 
 const TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"];
 const METHODS = [...KeyService.methods, ...PublicKeyService.methods];
@@ -107,6 +108,9 @@ function singleCalls(kms) {
 export function keyOrders(kms) {
   let signer;
   const orders = {
+    ...connectedOrders((wallet) => {
+      signer = wallet;
+    }),
     async Signer({ name, version, expected }, o) {
       signer = await kms.signer(name, version, { expectedPublicKey: fromBase64(expected), ...o });
       return reply(GetPublicKeyResponseSchema, publicKey(signer.publicKey));

@@ -171,3 +171,8 @@ test("a socket that others could replace is refused", async () => {
   other.close();
   await assert.rejects(other.whoami(), { code: "CANCELLED" });
 });
+
+test("a client without a file has no current version", async () => {
+  await assert.rejects(kms.wallet("users", 42), /connect/);
+  await assert.rejects(kms.signer("users"), /version: must be/);
+});

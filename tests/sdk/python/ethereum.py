@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python driver's order Ethereum: web3.py with a KmsAccount."""
+"""The Python driver's order Ethereum: web3.py with a wallet or a KmsAccount."""
 from typing import Any
 
 from eth_account import Account
@@ -24,7 +24,7 @@ def signatures(account: Any, a: Any) -> list[str]:
 
 
 def run(signer: novakms.Signer, a: Any) -> dict[str, Any]:
-    account = KmsAccount(signer)
+    account: Any = signer if isinstance(signer, novakms.Wallet) else KmsAccount(signer)
     assert not hasattr(account, "key")
     w3 = Web3(Web3.HTTPProvider(a["url"], {"timeout": 120, "proxies": {"http": ""}}))
     w3.middleware_onion.inject(SignAndSendRawMiddlewareBuilder.build(account), layer=0)
@@ -37,3 +37,18 @@ def run(signer: novakms.Signer, a: Any) -> dict[str, Any]:
                        for nonce, kind in enumerate(kinds)],
             "signatures": signatures(account, a),
             "expected": signatures(Account.from_key(a["privateKey"]), a)}
+
+
+async def run_async(wallet: novakms.AsyncWallet, a: Any) -> dict[str, Any]:
+    w3 = Web3(Web3.HTTPProvider(a["url"], {"timeout": 120, "proxies": {"http": ""}}))
+    authorization = await wallet.sign_authorization({"chainId": a["chainId"], "address": a["to"],
+                                                     "nonce": 1})
+    signed = await wallet.sign_transaction({
+        "chainId": a["chainId"], "nonce": 0, "to": a["to"], "value": 1, "gas": 100_000,
+        "maxFeePerGas": 10**10, "maxPriorityFeePerGas": 1, "authorizationList": [authorization]})
+    made = [await wallet.sign_message(encode_defunct(text=a["message"])),
+            await wallet.sign_typed_data(full_message=a["typedData"])]
+    return {"address": wallet.address,
+            "hashes": [w3.eth.send_raw_transaction(signed.raw_transaction).to_0x_hex()],
+            "signatures": [one.signature.hex() for one in made],
+            "expected": signatures(Account.from_key(a["privateKey"]), a)[:2]}

@@ -77,6 +77,8 @@ class Keys:
                                          name=a["name"]))
             case "Ethereum":
                 import ethereum
+                if isinstance(self.signer, novakms.AsyncWallet):
+                    return self.wait_for(ethereum.run_async(self.signer, a))
                 return ethereum.run(self.signer, a)
             case "VerifyJwt":
                 import jwt

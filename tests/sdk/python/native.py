@@ -164,6 +164,11 @@ class Native(unittest.TestCase):
         self.assertRaises(novakms.NotFound, self.kms.get_latest, "python/async")
         self.assertEqual(self.kms.get("python/derived"), self.keys[0])
 
+    def test_a_client_without_a_file_has_no_current_version(self) -> None:
+        self.assertRaisesRegex(novakms.Error, "connect", self.kms.wallet, "users", 42)
+        self.assertRaises(TypeError, self.kms.signer, "users")
+        self.assertEqual(novakms.KeySpec("p").generation, 0)
+
     def test_errors_have_classes_and_cross_processes(self) -> None:
         self.assertRaises(novakms.NotFound, self.kms.get, "absent")
         self.kms.close()

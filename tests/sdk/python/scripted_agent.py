@@ -12,7 +12,8 @@ import grpc
 from google.protobuf.json_format import MessageToDict, ParseDict
 from google.rpc.status_pb2 import Status
 
-from novakms.v1 import frame_pb2, keys_pb2, keys_pb2_grpc, kms_pb2, kms_pb2_grpc
+from novakms.v1 import (agent_pb2, agent_pb2_grpc, frame_pb2, keys_pb2, keys_pb2_grpc, kms_pb2,
+                        kms_pb2_grpc)
 
 
 def answer(method: str, request: Any, context: Any) -> Any:
@@ -30,7 +31,7 @@ def answer(method: str, request: Any, context: Any) -> Any:
         context.abort(next(c for c in grpc.StatusCode if c.value[0] == status.code), status.message)
     of_keys = keys_pb2.DESCRIPTOR.services_by_name["KeyService"].methods_by_name
     kind = (getattr(keys_pb2, of_keys[method].output_type.name) if method in of_keys
-            else getattr(kms_pb2, method + "Response"))
+            else getattr(agent_pb2 if method == "GetApplication" else kms_pb2, method + "Response"))
     return ParseDict(script.get("response", {}), kind())
 
 
@@ -42,6 +43,7 @@ class Service:
 server = grpc.server(ThreadPoolExecutor(1))
 kms_pb2_grpc.add_KmsServiceServicer_to_server(Service(), server)
 keys_pb2_grpc.add_KeyServiceServicer_to_server(Service(), server)
+agent_pb2_grpc.add_AgentServiceServicer_to_server(Service(), server)
 server.add_insecure_port("unix:" + os.environ["NOVAKMS_SOCKET"])
 server.start()
 print("{}", flush=True)

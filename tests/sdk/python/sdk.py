@@ -11,6 +11,7 @@ from typing import Any
 
 import lines
 import novakms
+from connected import App
 from keys import Keys, unix_ms
 from novakms.v1 import frame_pb2, kms_pb2
 
@@ -32,6 +33,7 @@ def wait_for(result: Any) -> Any:
 
 
 keys = Keys(kms, wait_for)
+app = App(keys)
 
 
 def condition(r: Any) -> Any:
@@ -168,7 +170,7 @@ def compound(order: Any) -> Any:
 
 def obey(order: Any) -> Any:
     try:
-        if result := keys.obey(order) or compound(order):
+        if result := keys.obey(order) or app.obey(order) or compound(order):
             return result
         answer = fields(order["method"], lines.request_of(order), order["timeoutMs"] / 1000)
         return {"response": getattr(kms_pb2, order["method"] + "Response")(**answer)}

@@ -26,7 +26,7 @@ type Account struct {
 	address common.Address
 }
 
-// NewAccount returns the account of a Secp256k1 signer.
+// NewAccount returns the account of a Secp256k1 wallet or signer.
 func NewAccount(signer *novakms.Signer) (*Account, error) {
 	key := signer.PublicKey()
 	if key.Type != novakms.Secp256k1 {

@@ -11,6 +11,7 @@ package novakmstest
 
 import (
 	"bufio"
+	"context"
 	_ "embed"
 	"fmt"
 	"os"
@@ -32,14 +33,25 @@ type Options struct {
 	Settings map[string]string // The node's settings, such as MASTER_SECRET_HEX or MAX_VALUE_SIZE.
 	Programs string            // The directory of nova-kms and novakms-agent; empty means the PATH.
 	Timeout  time.Duration     // For startup; 0 means one minute.
+	App      string            // The path of an application file, which may be bound to a production cluster.
 }
 
 // DevKMS is a running development node and its agent.
 type DevKMS struct {
-	Client *novakms.ConfiguredClient // Uses NovaV2 and Quorum by default.
-	Socket string                    // For novakms.NewAt, or as NOVAKMS_SOCKET of another program.
-	DevDir string                    // For novakmsctl --dev-dir.
-	log    string
+	Client    *novakms.ConfiguredClient // Uses NovaV2 and Quorum by default. Nil with Options.App.
+	Connected *novakms.ConnectedClient  // Nil without Options.App.
+	Socket    string                    // For novakms.ConnectAt, or as NOVAKMS_SOCKET of another program.
+	DevDir    string                    // For novakmsctl --dev-dir.
+	log       string
+}
+
+// Connect starts a node and an agent with the application file at the path app, and returns their client.
+func Connect(t testing.TB, app string) *novakms.ConnectedClient {
+	t.Helper()
+	if app == "" {
+		t.Fatal("novakmstest.Connect needs the path of an application file")
+	}
+	return Start(t, &Options{App: app}).Connected
 }
 
 // NewClient starts a node and an agent with the default options, and returns a client that uses NovaV2 and
@@ -67,11 +79,10 @@ func Start(t testing.TB, options *Options) *DevKMS {
 	if err != nil {
 		t.Fatalf("the development node and agent did not start: %v\n%s", err, kms.Log())
 	}
-	client, err := novakms.NewAt(kms.Socket)
+	client, err := kms.open(options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	kms.Client = client.WithDefaults(novakms.NovaV2, novakms.Quorum)
 	t.Cleanup(func() {
 		client.Close()
 		if t.Failed() {
@@ -79,6 +90,19 @@ func Start(t testing.TB, options *Options) *DevKMS {
 		}
 	})
 	return kms
+}
+
+func (k *DevKMS) open(options *Options) (client *novakms.Client, err error) {
+	if options.App != "" {
+		if k.Connected, err = novakms.ConnectAt(context.Background(), k.Socket); err != nil {
+			return nil, err
+		}
+		return k.Connected.Client, nil
+	}
+	if client, err = novakms.NewAt(k.Socket); err == nil {
+		k.Client = client.WithDefaults(novakms.NovaV2, novakms.Quorum)
+	}
+	return client, err
 }
 
 // Log returns what the programs have logged so far. It is empty after the test has ended.
@@ -113,6 +137,7 @@ func command(dir string, options *Options) (*exec.Cmd, error) {
 		}
 		cmd.Args = append(cmd.Args, path)
 	}
+	cmd.Args = append(cmd.Args, options.App)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	for name, value := range options.Settings {
 		cmd.Env = append(cmd.Env, name+"="+value)

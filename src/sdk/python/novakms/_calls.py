@@ -2,7 +2,7 @@
 """The methods of both clients. Each builds a request and says how to read the response."""
 import math
 import operator
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
@@ -20,7 +20,7 @@ Data = bytes | bytearray | memoryview | str  # A str is encoded as UTF-8.
 Kdf = Literal["nova-v1", "nova-v2"]
 Durability = Literal["local", "one-peer", "quorum"]
 
-_KDFS = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
+KDFS: dict[Kdf, Any] = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
 _DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEER,
                  "quorum": pb.DURABILITY_QUORUM}
 _CONDITIONS = {"absent": pb.CONDITION_ABSENT, "none": pb.CONDITION_NONE}
@@ -34,6 +34,13 @@ _PAGE_KEYS = 250
 _UNSET: Any = -1  # A KDF or durability in a request, until Defaults.fill replaces it. Nodes reject it.
 
 
+class _OmittedGeneration(int):
+    """Stands for the client's generation. It equals 0, which programs read from a KeySpec."""
+
+
+_OMITTED_GENERATION = _OmittedGeneration()
+
+
 @dataclass(frozen=True)
 class KeySpec:
     """One key of batch_derive, with derive's arguments."""
@@ -41,7 +48,7 @@ class KeySpec:
     context: Data = b""
     length: int = 32
     kdf: Kdf | None = None
-    generation: int = 0
+    generation: int = _OMITTED_GENERATION
 
 
 @dataclass(frozen=True)
@@ -109,6 +116,8 @@ class Call(Generic[T]):
     request: Any = field(repr=False)
     result: Callable[[Any], T]
     timeout: float | None
+    without_generation: Sequence[Any] = field(default=(), repr=False)
+    """The DeriveRequests in `request` that get the client's generation."""
 
     @property
     def service(self) -> str:
@@ -150,7 +159,7 @@ def unsigned(what: str, number: int, bits: int = 32) -> int:
     return number
 
 
-def _choice(name: str, choices: dict[str, Any], word: str | None) -> Any:
+def _choice(name: str, choices: dict[Any, Any], word: str | None) -> Any:
     if word is None:
         return _UNSET
     if word not in choices:
@@ -159,16 +168,20 @@ def _choice(name: str, choices: dict[str, Any], word: str | None) -> Any:
 
 
 class Defaults:
-    """A client's KDF and durability, for calls that name none."""
+    """A client's KDF, durability and generation, for calls that name none."""
 
-    def __init__(self, kdf: Kdf | None, durability: Durability | None) -> None:
-        self._kdf = _choice("kdf", _KDFS, "nova-v1" if kdf is None else kdf)
+    def __init__(self, kdf: Kdf | None, durability: Durability | None, generation: int = 0) -> None:
+        self._generation = generation
+        self._kdf = _choice("kdf", KDFS, "nova-v1" if kdf is None else kdf)
         self._durability = _choice("durability", _DURABILITIES,
                                    "local" if durability is None else durability)
 
-    def fill(self, request: Any) -> None:
+    def fill(self, call: Call[Any]) -> None:
+        request = call.request
         if type(request) not in _WITH_DEFAULTS:  # Looking up a field that a message lacks is slow.
             return
+        for item in call.without_generation:
+            item.generation = self._generation
         for item in request.items if isinstance(request, pb.BatchDeriveRequest) else [request]:
             if getattr(item, "kdf", None) == _UNSET:
                 item.kdf = self._kdf
@@ -218,8 +231,13 @@ def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
     if not 0 < spec.length < 2 ** 32:
         raise InvalidArgument("length: must be 1 to 1024 bytes")
     return pb.DeriveRequest(path=as_bytes("path", spec.path), context=as_bytes("context", spec.context),
-                            length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf),
+                            length=spec.length, kdf=_choice("kdf", KDFS, spec.kdf),
                             generation=unsigned("generation", spec.generation))
+
+
+def _without_generation(requests: Iterable[pb.DeriveRequest], specs: Iterable[KeySpec]) -> list[Any]:
+    return [request for request, spec in zip(requests, specs)
+            if isinstance(spec.generation, _OmittedGeneration)]
 
 
 def _checked_key(request: pb.DeriveRequest, response: pb.DeriveResponse | pb.BatchDeriveItem) -> bytes:
@@ -231,22 +249,27 @@ def _checked_key(request: pb.DeriveRequest, response: pb.DeriveResponse | pb.Bat
 
 
 def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
-           generation: int = 0, timeout: float | None = None) -> Call[bytes]:
+           generation: int = _OMITTED_GENERATION, timeout: float | None = None) -> Call[bytes]:
     """Derives a key of `length` bytes. The same arguments always yield the same key; nothing is stored.
 
-    Without `kdf`, the client's KDF applies. `generation` selects a generation of the master secret.
+    Without `kdf` or `generation` (of the master secret), the client's applies. After connect(), those
+    are the application file's.
     """
-    request = _derive_request(KeySpec(path, context, length, kdf, generation))
-    return Call("Derive", request, lambda response: _checked_key(request, response), timeout)
+    spec = KeySpec(path, context, length, kdf, generation)
+    request = _derive_request(spec)
+    return Call("Derive", request, lambda response: _checked_key(request, response), timeout,
+                _without_generation([request], [spec]))
 
 
 def derive_key(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
-               generation: int = 0, timeout: float | None = None) -> Call[DerivedKey]:
+               generation: int = _OMITTED_GENERATION,
+               timeout: float | None = None) -> Call[DerivedKey]:
     """Like derive, but also returns the newest generation of the master secret."""
-    request = _derive_request(KeySpec(path, context, length, kdf, generation))
+    spec = KeySpec(path, context, length, kdf, generation)
+    request = _derive_request(spec)
     return Call("Derive", request,
                 lambda r: DerivedKey(_checked_key(request, r), r.generation, r.newest_generation),
-                timeout)
+                timeout, _without_generation([request], [spec]))
 
 
 def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability | None = None,
@@ -315,10 +338,12 @@ def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[E
 
 def batch_derive(specs: Iterable[KeySpec], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Derives 1 to 256 keys in one call. Returns the key or the error of each, in order."""
+    specs = list(specs)
     request = pb.BatchDeriveRequest(items=map(_derive_request, specs))
     return Call("BatchDerive", request,
                 lambda response: [item_failure(item.status) or _checked_key(asked, item)
-                                  for asked, item in zip(request.items, response.items)], timeout)
+                                  for asked, item in zip(request.items, response.items)], timeout,
+                _without_generation(request.items, specs))
 
 
 def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[list[bytes | Error]]:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client and AsyncClient: the same calls, blocking and for asyncio."""
 import asyncio
+import contextlib
 import functools
 import inspect
 import math
@@ -10,19 +11,21 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
-from . import _calls, _key_calls, _tasks
+from . import _app, _calls, _key_calls, _tasks
 from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
 from ._channel import Channel
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
 from ._jwks import Jwks, jwks
-from ._keys import KeyInfo, SecretInfo
+from ._keys import KeyInfo, PublicKey, SecretInfo
 from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
 from ._lock import AsyncLock, Lock, OnLost
 from ._retry import Retry, Sleep, Step, Steps, Turn
 from ._signer import AsyncSigner, Signer, pin
 from ._turns import KeyQueues, Ticket, wait_for_event
 from ._update import ATTEMPTS_DEFAULT, Updates
+from ._users import OMITTED, UserId, user_key
+from ._wallet import AsyncWallet, Wallet, wallet_of
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -40,13 +43,14 @@ class _Base:
         socket.
 
         `timeout` (seconds), `kdf` and `durability` apply to calls that name none. The last two default
-        to "nova-v1" and "local"; new applications should pass "nova-v2" and "quorum".
+        to "nova-v1" and "local"; new applications should use connect().
         """
         self._defaults = Defaults(kdf, durability)
         self._path = os.path.abspath(socket or os.environ.get("NOVAKMS_SOCKET")
                                      or f"/tmp/novakms-{os.geteuid()}/agent.sock")
         self._timeout = timeout
         self._is_closed = False
+        self._has_app = False  # The client is a result of connect().
         self._enter_process()
 
     def _enter_process(self) -> None:
@@ -70,7 +74,9 @@ class _Base:
         if self._is_closed:
             raise error_of(Code.CANCELLED, "the client is closed")
         self._check_owner()
-        self._defaults.fill(call.request)
+        self._defaults.fill(call)
+        if self._has_app:
+            _key_calls.refuse_selector(call)
         timeout = self._timeout if call.timeout is None else call.timeout
         if math.isnan(timeout):
             raise InvalidArgument("timeout: must be a number of seconds")
@@ -80,6 +86,28 @@ class _Base:
 
     def _retry(self, timeout: float | None) -> Retry:
         return Retry(self._timeout if timeout is None else timeout)
+
+    @contextlib.contextmanager
+    def _connecting(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            self.close()
+            _app.explain(error)
+            raise
+        self._has_app = True
+
+    def _pin(self, name: str, version: int, expected_public_key: bytes | None,
+             timeout: float | None) -> Call[PublicKey]:
+        if version is OMITTED and not self._has_app:
+            raise TypeError("signer() needs the argument `version`, unless the client is from connect()")
+        return pin(name, 0 if version is OMITTED else version, expected_public_key, timeout)
+
+    def _wallet_name(self, name: str, user: UserId) -> str:
+        if not self._has_app:
+            raise error_of(Code.FAILED_PRECONDITION, "wallet() needs a client from novakms.connect() "
+                           "or novakms.connect_async()")
+        return user_key(name, user)
 
     def close(self) -> None:
         """Closes the connections. Calls in flight run to completion."""
@@ -161,13 +189,23 @@ class Client(_Base):
         """Yields the secrets without their values, as list_keys does."""
         return self._pages(lambda after: _key_calls.page_of_secrets(after, timeout), "")
 
-    def signer(self, name: str, *, version: int, expected_public_key: bytes | None = None,
+    def wallet(self, name: str, user: UserId, *, version: int | None = None,
+               expected_public_key: bytes | None = None, timeout: float | None = None) -> Wallet:
+        """Returns the signer of one user's key. It needs a client from connect().
+
+        `user` is a str or an int; 42 and "42" are the same user. The wallet pins the application file's
+        current version. Pass `version` for a former wallet."""
+        name = self._wallet_name(name, user)
+        key = self._run(pin(name, 0 if version is None else version, expected_public_key, timeout))
+        return wallet_of(key, self._run, name)
+
+    def signer(self, name: str, *, version: int = OMITTED, expected_public_key: bytes | None = None,
                timeout: float | None = None) -> Signer:
-        """Pins a version of a signing key, and its public key. Version 0 pins the version that is newest
-        now, so a wallet should name its version.
+        """Pins a version of a signing key, and its public key. After connect(), the default is the
+        application file's current version. Other clients need `version`, and 0 pins the newest.
 
         With `expected_public_key`, raises KeyChanged unless the version has that raw public key."""
-        return Signer(self._run(pin(name, version, expected_public_key, timeout)), self._run, name)
+        return Signer(self._run(self._pin(name, version, expected_public_key, timeout)), self._run, name)
 
     def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
         """Returns the JSON Web Key Set of a signing key's enabled versions, oldest first. Each `kid` is
@@ -349,10 +387,19 @@ class AsyncClient(_Base):
         """As Client.list_secrets, for `async for`."""
         return self._pages(lambda after: _key_calls.page_of_secrets(after, timeout), "")
 
-    async def signer(self, name: str, *, version: int, expected_public_key: bytes | None = None,
+    async def wallet(self, name: str, user: UserId, *, version: int | None = None,
+                     expected_public_key: bytes | None = None,
+                     timeout: float | None = None) -> AsyncWallet:
+        """As Client.wallet. It needs a client from connect_async()."""
+        name = self._wallet_name(name, user)
+        key = await self._run(pin(name, 0 if version is None else version, expected_public_key, timeout))
+        return AsyncWallet(key, self._run, name)
+
+    async def signer(self, name: str, *, version: int = OMITTED,
+                     expected_public_key: bytes | None = None,
                      timeout: float | None = None) -> AsyncSigner:
         """As Client.signer."""
-        key = await self._run(pin(name, version, expected_public_key, timeout))
+        key = await self._run(self._pin(name, version, expected_public_key, timeout))
         return AsyncSigner(key, self._run, name)
 
     async def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
@@ -460,3 +507,24 @@ class AsyncClient(_Base):
         finally:
             ticket.leave()
             steps.close()
+
+
+def connect(socket: str | os.PathLike[str] | None = None, *, timeout: float = 10.0) -> Client:
+    """Connects to an agent that has an application file. The arguments are those of Client.
+
+    The client writes with "quorum", derives keys with the file's KDF and generation, and refuses
+    selectors in the names of keys. The error's code is FAILED_PRECONDITION if the agent has no
+    application file, and UNIMPLEMENTED if it is too old."""
+    client = Client(socket, timeout=timeout)
+    with client._connecting():
+        client._defaults = client._run(_app.get_defaults())
+    return client
+
+
+async def connect_async(socket: str | os.PathLike[str] | None = None, *,
+                        timeout: float = 10.0) -> AsyncClient:
+    """As connect, for asyncio."""
+    client = AsyncClient(socket, timeout=timeout)
+    with client._connecting():
+        client._defaults = await client._run(_app.get_defaults())
+    return client

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The methods of both clients for named keys and secrets, in the manner of _calls."""
+"""The methods of both clients for named keys and secrets, in the manner of _calls.
+
+With `user`, a call uses that user's child of the key `name`."""
 import json
 import re
 from collections.abc import Iterable
@@ -10,6 +12,7 @@ from ._calls import Call, Data, as_bytes, batch, item_failure, unsigned
 from ._errors import Error, InvalidArgument
 from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
                     Signature)
+from ._users import OMITTED, UserId, user_key
 from .v1 import keys_pb2 as pb
 
 T = TypeVar("T")
@@ -65,8 +68,16 @@ def _moment(unix_ms: int) -> datetime:
     return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
 
 
-def _name(name: str) -> str:
+def refuse_selector(call: Call[Any]) -> None:
+    if isinstance(call, _KeyCall) and "@" in getattr(call.request, "name", "").partition("#")[0]:
+        raise InvalidArgument("name: has an @, which would select another key. Pass a user's id to "
+                              "wallet(), or as `user`")
+
+
+def _name(name: str, user: UserId = OMITTED) -> str:
     """Also accepts @GENERATION and @0xPUBLIC_KEY before any #. The node decides which calls do."""
+    if user is not OMITTED:
+        return checked_name(user_key(name, user))
     selector = r"\A([^#@]*)@[0-9a-fA-Fx]{1,132}(/[a-z0-9-]{1,16})?(?=#|\Z)"
     checked_name(re.sub(selector, r"\1", name) if isinstance(name, str) else name)
     return name
@@ -140,48 +151,48 @@ def disable_key(name: str, version: int, *, timeout: float | None = None) -> Cal
     return _KeyCall("DisableKey", request, lambda r: _key_info(r.key), timeout)
 
 
-def encrypt(name: str, plaintext: Data, *, associated_data: Data = b"",
+def encrypt(name: str, plaintext: Data, *, associated_data: Data = b"", user: UserId = OMITTED,
             timeout: float | None = None) -> Call[bytes]:
-    """Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. Decryption needs the same
-    `associated_data`."""
-    request = pb.EncryptRequest(name=_name(name), plaintext=as_bytes("plaintext", plaintext),
+    """Encrypts up to 1 MiB with the current version of an xaes-256-gcm key, or of one `user`'s key.
+    Decryption needs the same `associated_data` and `user`."""
+    request = pb.EncryptRequest(name=_name(name, user), plaintext=as_bytes("plaintext", plaintext),
                                 associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("Encrypt", request, lambda r: bytes(r.ciphertext), timeout)
 
 
 def decrypt(name: str, ciphertext: Data, *, associated_data: Data = b"", version: int | None = None,
-            timeout: float | None = None) -> Call[bytes]:
+            user: UserId = OMITTED, timeout: float | None = None) -> Call[bytes]:
     """Decrypts a result of encrypt, or an age file. Raises InvalidArgument if it is not authentic.
 
     `version` is only for an age key. Without it, the node tries the 8 newest enabled versions."""
-    request = pb.DecryptRequest(name=_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+    request = pb.DecryptRequest(name=_name(name, user), ciphertext=as_bytes("ciphertext", ciphertext),
                                 associated_data=as_bytes("associated_data", associated_data),
                                 version=_optional("version", version))
     return _KeyCall("Decrypt", request, lambda r: bytes(r.plaintext), timeout)
 
 
-def rewrap(name: str, ciphertext: Data, *, associated_data: Data = b"",
+def rewrap(name: str, ciphertext: Data, *, associated_data: Data = b"", user: UserId = OMITTED,
            timeout: float | None = None) -> Call[bytes]:
-    """Re-encrypts a ciphertext with the newest version. The plaintext stays in the node."""
-    request = pb.RewrapRequest(name=_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+    """Re-encrypts a ciphertext with the current version. The plaintext stays in the node."""
+    request = pb.RewrapRequest(name=_name(name, user), ciphertext=as_bytes("ciphertext", ciphertext),
                                associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("Rewrap", request, lambda r: bytes(r.ciphertext), timeout)
 
 
 def generate_data_key(name: str, *, length: int = 32, associated_data: Data = b"",
-                      timeout: float | None = None) -> Call[DataKey]:
+                      user: UserId = OMITTED, timeout: float | None = None) -> Call[DataKey]:
     """Returns a random key of 16 to 1024 bytes, and a ciphertext from which decrypt recovers it."""
     if not unsigned("length", length):
         raise InvalidArgument("length: must be 16 to 1024 bytes")
-    request = pb.GenerateDataKeyRequest(name=_name(name), length=length,
+    request = pb.GenerateDataKeyRequest(name=_name(name, user), length=length,
                                         associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("GenerateDataKey", request, lambda r: DataKey(r.plaintext, r.ciphertext, r.version),
                     timeout)
 
 
-def _batch(method: str, name: str, items: Iterable[CipherItem | Data],
+def _batch(method: str, name: str, items: Iterable[CipherItem | Data], user: UserId,
            timeout: float | None) -> Call[list[bytes | Error]]:
-    request = pb.BatchCipherRequest(name=_name(name))
+    request = pb.BatchCipherRequest(name=_name(name, user))
     for given in batch("items", items):
         item = given if isinstance(given, CipherItem) else CipherItem(given)
         request.entries.add(input=as_bytes("data", item.data),
@@ -190,40 +201,40 @@ def _batch(method: str, name: str, items: Iterable[CipherItem | Data],
                     timeout)
 
 
-def batch_encrypt(name: str, items: Iterable[CipherItem | Data], *,
+def batch_encrypt(name: str, items: Iterable[CipherItem | Data], *, user: UserId = OMITTED,
                   timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Encrypts 1 to 256 items in one call. Returns the ciphertext or the error of each, in order."""
-    return _batch("BatchEncrypt", name, items, timeout)
+    return _batch("BatchEncrypt", name, items, user, timeout)
 
 
-def batch_decrypt(name: str, items: Iterable[CipherItem | Data], *,
+def batch_decrypt(name: str, items: Iterable[CipherItem | Data], *, user: UserId = OMITTED,
                   timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Decrypts 1 to 256 items in one call. Returns the plaintext or the error of each, in order."""
-    return _batch("BatchDecrypt", name, items, timeout)
+    return _batch("BatchDecrypt", name, items, user, timeout)
 
 
-def batch_rewrap(name: str, items: Iterable[CipherItem | Data], *,
+def batch_rewrap(name: str, items: Iterable[CipherItem | Data], *, user: UserId = OMITTED,
                  timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Rewraps 1 to 256 items in one call. Returns the ciphertext or the error of each, in order."""
-    return _batch("BatchRewrap", name, items, timeout)
+    return _batch("BatchRewrap", name, items, user, timeout)
 
 
 def sign(name: str, data: Data, *, version: int | None = None, is_digest: bool = False,
-         timeout: float | None = None) -> Call[Signature]:
-    """Signs with `version`, or with the newest version.
+         user: UserId = OMITTED, timeout: float | None = None) -> Call[Signature]:
+    """Signs with `version`, or with the current version: the application file's, or else the newest.
 
     For secp256k1, `data` is a digest of 32 bytes. For ed25519 and p256 it is a message, or for p256 with
     `is_digest` its SHA-256 digest."""
-    request = pb.SignRequest(name=_name(name), version=_optional("version", version),
+    request = pb.SignRequest(name=_name(name, user), version=_optional("version", version),
                              input=as_bytes("data", data), is_digest=is_digest)
     return _KeyCall("Sign", request,
                     lambda r: Signature(r.signature, r.version, _type(r.type), r.public_key), timeout)
 
 
-def get_public_key(name: str, *, version: int | None = None,
+def get_public_key(name: str, *, version: int | None = None, user: UserId = OMITTED,
                    timeout: float | None = None) -> Call[PublicKey]:
-    """Returns the public key of `version`, or of the newest version, with the cluster's statement."""
-    request = pb.GetPublicKeyRequest(name=_name(name), version=_optional("version", version))
+    """Returns the public key of `version`, or of the current version, with the cluster's statement."""
+    request = pb.GetPublicKeyRequest(name=_name(name, user), version=_optional("version", version))
     return _KeyCall("GetPublicKey", request, _public_key, timeout)
 
 

@@ -9,8 +9,10 @@ try:
 except ImportError as missing:
     raise ImportError('novakms.ethereum needs: pip install "eth-account>=0.13.7"') from missing
 
+from . import _keys
 from ._errors import InvalidArgument
 from ._signer import Signer
+from ._wallet import Wallet
 
 __all__ = ["KmsAccount"]
 
@@ -64,3 +66,14 @@ class KmsAccount(LocalAccount):  # type: ignore[misc]
 
     def unsafe_sign_hash(self, message_hash: Any) -> Any:
         return Account.unsafe_sign_hash(message_hash, self._remote)
+
+
+class _EthereumWallet(KmsAccount, Wallet):
+    """What Client.wallet returns for a secp256k1 key."""
+
+    def __init__(self, key: _keys.PublicKey, run: Any, name: str) -> None:
+        Wallet.__init__(self, key, run, name)
+        KmsAccount.__init__(self, Signer(key, run, name))
+
+    def __repr__(self) -> str:
+        return f"<Wallet {self._key.name} version {self._key.version}>"

@@ -20,16 +20,22 @@ import { Lease, type Lock, LockCalls, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
 import { itemError } from "./status";
 import { type UpdateOptions, type Updater, Updates } from "./update";
+import { AgentService } from "./v1/agent_pb";
 import * as pb from "./v1/kms_pb";
 
 export type Kdf = "nova-v1" | "nova-v2";
 export type Durability = "local" | "one-peer" | "quorum";
 
 export interface ClientOptions extends ChannelOptions {
-  /** For calls that name none; "nova-v1" by default. New applications should use "nova-v2". */
+  /** For calls that name none; "nova-v1" by default. */
   kdf?: Kdf;
-  /** For calls that name none; "local" by default. New applications should use "quorum". */
+  /** For calls that name none; "local" by default. */
   durability?: Durability;
+}
+
+export interface ConnectOptions extends ChannelOptions {
+  /** Cancels only the call of connect. */
+  signal?: AbortSignal;
 }
 
 export interface DeriveOptions {
@@ -38,7 +44,7 @@ export interface DeriveOptions {
   length?: number;
   /** The client's by default. */
   kdf?: Kdf;
-  /** Of the master secret; 0 by default. */
+  /** Of the master secret. By default the application file's after connect(), and otherwise 0. */
   generation?: number;
 }
 
@@ -134,8 +140,24 @@ const DURABILITIES = {
   quorum: pb.Durability.QUORUM,
 };
 
-function deriveRequest(path: Data, options: DeriveOptions, defaultKdf: Kdf) {
-  const { context = "", length = 32, kdf = defaultKdf, generation = 0 } = options;
+function kdfOf(number: pb.Kdf): Kdf {
+  const known = Object.entries(KDFS).find(([, value]) => value === number);
+  if (known) return known[0] as Kdf;
+  const message = "the application file names a KDF that this SDK does not know: upgrade the SDK";
+  throw new KmsError("FAILED_PRECONDITION", message);
+}
+
+function deriveRequest(
+  path: Data,
+  options: DeriveOptions,
+  defaults: { kdf: Kdf; generation: number },
+) {
+  const {
+    context = "",
+    length = 32,
+    kdf = defaults.kdf,
+    generation = defaults.generation,
+  } = options;
   if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
   return {
     path: bytes("path", path),
@@ -190,7 +212,7 @@ function versioned(value: Bytes, response: pb.PutIfResponse | pb.GetLatestRespon
 
 /** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
 export class Client extends KeyClient {
-  private readonly kdf: Kdf;
+  private derivation: { kdf: Kdf; generation: number };
   private readonly durability: Durability;
   private readonly updates = new Updates();
   private locks?: LockCalls;
@@ -201,8 +223,28 @@ export class Client extends KeyClient {
     choice("kdf", KDFS, kdf);
     choice("durability", DURABILITIES, durability);
     super(new Channel(options));
-    this.kdf = kdf;
+    this.derivation = { kdf, generation: 0 };
     this.durability = durability;
+  }
+
+  /** The implementation of the function connect. */
+  static async connect(options: ConnectOptions = {}): Promise<Client> {
+    checkOptions(options, "socket");
+    const { socket, timeoutMs, signal } = options;
+    const client = new Client({ socket, timeoutMs, durability: "quorum" });
+    try {
+      const app = await client.channel.call(AgentService.method.getApplication, {}, { signal });
+      client.derivation = { kdf: kdfOf(app.deriveKdf), generation: app.deriveGeneration };
+      client.hasApp = true;
+      return client;
+    } catch (error) {
+      client.close();
+      if (!(error instanceof KmsError && error.code === "UNIMPLEMENTED")) throw error;
+      throw new KmsError(
+        "UNIMPLEMENTED",
+        "novakms-agent is too old for connect(): upgrade it to a version after 0.3.0, and start it with --app FILE",
+      );
+    }
   }
 
   /** Derives a key. The same arguments always yield the same key; nothing is stored. */
@@ -213,7 +255,7 @@ export class Client extends KeyClient {
   /** Like derive, but also returns the newest generation of the master secret. */
   async deriveKey(path: Data, options: DeriveOptions & CallOptions = {}): Promise<DerivedKey> {
     checkOptions(options, "context", "length", "kdf", "generation");
-    const request = deriveRequest(path, options, this.kdf);
+    const request = deriveRequest(path, options, this.derivation);
     const response = await this.channel.call(METHOD.derive, request, options);
     const { generation, newestGeneration } = response;
     const derived = { key: checkedKey(request.generation, response), generation, newestGeneration };
@@ -351,7 +393,7 @@ export class Client extends KeyClient {
     checkOptions(options);
     for (const spec of specs)
       checkNames("specs", spec, ["path", "context", "length", "kdf", "generation"]);
-    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec, this.kdf)) };
+    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec, this.derivation)) };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
     return items.map(
       (item, at) => itemError(item) ?? checkedKey(request.items[at]?.generation, item),
@@ -424,4 +466,13 @@ export class Client extends KeyClient {
     this.locks ??= new LockCalls(this, new Client({ socket: this.channel.path }));
     return new Lease(this.locks, own(bytes("key", key)), options, (call) => this.retry(call));
   }
+}
+
+/**
+ * Connects to an agent that has an application file. The client writes with "quorum", derives keys
+ * with the file's KDF and generation, and refuses selectors in the names of keys. Throws
+ * FAILED_PRECONDITION if the agent has no application file, and UNIMPLEMENTED if it is too old.
+ */
+export function connect(options?: ConnectOptions): Promise<Client> {
+  return Client.connect(options);
 }

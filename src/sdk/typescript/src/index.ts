@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The Node.js client of Nova KMS: derives keys, signs, encrypts and stores data through the local
-// novakms-agent.
+// novakms-agent. Start with connect().
 export type { CallOptions } from "./channel";
 export * from "./client";
 export type { Condition, Version } from "./conditions";
@@ -22,6 +22,8 @@ export type {
   PublicKeyOptions,
   RotateKeyOptions,
   SignerOptions,
+  UserOptions,
+  WalletOptions,
 } from "./key_client";
 export type {
   CreatedKey,
@@ -36,5 +38,6 @@ export type {
 } from "./keys";
 export { ciphertextVersion } from "./keys";
 export type { Lock, LockOptions } from "./lock";
-export type { SignOptions, Signer, SignerSignOptions } from "./signer";
+export type { SignOptions, Signer, SignerSignOptions, Wallet } from "./signer";
 export type { UpdateOptions, Updater } from "./update";
+export type { UserId } from "./users";

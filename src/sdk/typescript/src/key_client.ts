@@ -13,18 +13,29 @@ import {
   uint32,
   uint64,
 } from "./convert";
-import type { KmsError } from "./errors";
+import { KmsError } from "./errors";
 import { type Jwks, jwks } from "./jwks";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
-import { type SignOptions, type Signer, pin } from "./signer";
+import { type SignOptions, type Signer, type Wallet, pin } from "./signer";
 import { itemError } from "./status";
+import { type UserId, userKey } from "./users";
 import { KeyService, PublicKeyService } from "./v1/keys_pb";
 
 export interface SignerOptions extends CallOptions {
   /** Fail unless the version has this raw public key. */
   expectedPublicKey?: Uint8Array;
+}
+
+export interface WalletOptions extends SignerOptions {
+  /** For a former wallet. The application file's current version by default. */
+  version?: number;
+}
+
+export interface UserOptions extends CallOptions {
+  /** Use this user's child of the key. Unlike other options, it is an error if it is undefined. */
+  user?: UserId;
 }
 
 export interface CreateKeyOptions extends CallOptions {
@@ -48,7 +59,7 @@ export interface RotateKeyOptions extends CallOptions {
   confirmReuse?: boolean;
 }
 
-export interface CipherOptions extends CallOptions {
+export interface CipherOptions extends UserOptions {
   /** Authenticated, but not part of the ciphertext: decryption needs the same bytes. */
   associatedData?: Data;
 }
@@ -64,7 +75,7 @@ export interface DataKeyOptions extends CipherOptions {
 }
 
 export interface PublicKeyOptions extends CallOptions {
-  /** The newest by default. */
+  /** By default the application file's current version, or else the newest. */
   version?: number;
 }
 
@@ -73,14 +84,6 @@ export type CipherItem = Data | { data: Data; associatedData?: Data };
 
 const METHOD = KeyService.method;
 const PAGE_NAMES = 250;
-
-function cipherFields(name: string, { associatedData = "" }: CipherOptions) {
-  return { name: requestName(name), associatedData: bytes("associatedData", associatedData) };
-}
-
-function versionFields(name: string, { version = 0 }: PublicKeyOptions) {
-  return { name: requestName(name), version: uint32("version", version) };
-}
 
 /** An empty array is rejected: on the wire it would turn the check off. */
 function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | undefined {
@@ -102,6 +105,9 @@ function cipherEntry(item: CipherItem) {
 
 /** The base class of Client. */
 export class KeyClient {
+  /** The client is a result of connect(). */
+  protected hasApp = false;
+
   protected constructor(protected readonly channel: Channel) {}
 
   /**
@@ -115,7 +121,7 @@ export class KeyClient {
   ): Promise<keys.CreatedKey> {
     checkOptions(options, "public", "expectedPublicKey", "generation");
     const request = {
-      name: requestName(name),
+      name: this.keyName(name),
       type: choice("type", keys.KEY_TYPES, type),
       isPublic: flag("public", options.public),
       expectedPublicKey: expectedKey(options),
@@ -128,7 +134,7 @@ export class KeyClient {
   /** Returns a named key's type and versions, or throws NOT_FOUND. */
   async describeKey(name: string, options: CallOptions = {}): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: requestName(name) };
+    const request = { name: this.keyName(name) };
     return keys.keyInfoOf((await this.channel.call(METHOD.describeKey, request, options)).key);
   }
 
@@ -149,7 +155,7 @@ export class KeyClient {
     checkOptions(options, "fromVersion", "generation", "confirmReuse");
     const { fromVersion = 0 } = options;
     const request = {
-      name: requestName(name),
+      name: this.keyName(name),
       fromVersion: uint32("fromVersion", fromVersion),
       confirmReuse: flag("confirmReuse", options.confirmReuse),
       optionalGeneration: optionalGeneration(options),
@@ -164,66 +170,76 @@ export class KeyClient {
     options: CallOptions = {},
   ): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: requestName(name), version: uint32("version", version) };
+    const request = { name: this.keyName(name), version: uint32("version", version) };
     return keys.keyInfoOf((await this.channel.call(METHOD.disableKey, request, options)).key);
   }
 
-  /** Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. */
+  /** Encrypts up to 1 MiB with the current version of an xaes-256-gcm key. */
   async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Bytes> {
-    checkOptions(options, "associatedData");
-    const request = { ...cipherFields(name, options), plaintext: bytes("plaintext", plaintext) };
+    checkOptions(options, "user", "associatedData");
+    const request = {
+      ...this.cipherFields(name, options),
+      plaintext: bytes("plaintext", plaintext),
+    };
     return own((await this.channel.call(METHOD.encrypt, request, options)).ciphertext);
   }
 
   /** Decrypts a result of encrypt, or an age file. Throws INVALID_ARGUMENT if it is not authentic. */
   async decrypt(name: string, ciphertext: Data, options: DecryptOptions = {}): Promise<Bytes> {
-    checkOptions(options, "associatedData", "version");
+    checkOptions(options, "user", "associatedData", "version");
     const request = {
-      ...cipherFields(name, options),
-      ...versionFields(name, options),
+      ...this.cipherFields(name, options),
+      ...this.versionFields(name, options),
       ciphertext: bytes("ciphertext", ciphertext),
     };
     return own((await this.channel.call(METHOD.decrypt, request, options)).plaintext);
   }
 
-  /** Re-encrypts a ciphertext with the newest version. The plaintext stays in the node. */
+  /** Re-encrypts a ciphertext with the current version. The plaintext stays in the node. */
   async rewrap(name: string, ciphertext: Uint8Array, options: CipherOptions = {}): Promise<Bytes> {
-    checkOptions(options, "associatedData");
-    const request = { ...cipherFields(name, options), ciphertext: bytes("ciphertext", ciphertext) };
+    checkOptions(options, "user", "associatedData");
+    const request = {
+      ...this.cipherFields(name, options),
+      ciphertext: bytes("ciphertext", ciphertext),
+    };
     return own((await this.channel.call(METHOD.rewrap, request, options)).ciphertext);
   }
 
   /** Returns a random key, and a ciphertext from which decrypt recovers it. */
   async generateDataKey(name: string, options: DataKeyOptions = {}): Promise<keys.DataKey> {
-    checkOptions(options, "associatedData", "length");
+    checkOptions(options, "user", "associatedData", "length");
     const { length = 32 } = options;
     if (uint32("length", length) === 0) refuse("length: must be 16 to 1024 bytes");
-    const request = { ...cipherFields(name, options), length };
+    const request = { ...this.cipherFields(name, options), length };
     const made = await this.channel.call(METHOD.generateDataKey, request, options);
     const visible = { ciphertext: own(made.ciphertext), version: made.version };
     return keys.withHidden(visible, "plaintext", made.plaintext);
   }
 
   /** Encrypts 1 to 256 items in one call. Returns the ciphertext or the error of each, in order. */
-  batchEncrypt(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+  batchEncrypt(name: string, items: readonly CipherItem[], options: UserOptions = {}) {
     return this.batchCipher(METHOD.batchEncrypt, name, items, options);
   }
 
   /** Decrypts 1 to 256 items in one call. Returns the plaintext or the error of each, in order. */
-  batchDecrypt(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+  batchDecrypt(name: string, items: readonly CipherItem[], options: UserOptions = {}) {
     return this.batchCipher(METHOD.batchDecrypt, name, items, options);
   }
 
   /** Rewraps 1 to 256 items in one call. Returns the ciphertext or the error of each, in order. */
-  batchRewrap(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+  batchRewrap(name: string, items: readonly CipherItem[], options: UserOptions = {}) {
     return this.batchCipher(METHOD.batchRewrap, name, items, options);
   }
 
   /** Signs a digest of 32 bytes with a secp256k1 key, or a message with an ed25519 or p256 key. */
-  async sign(name: string, data: Data, options: SignOptions = {}): Promise<keys.Signature> {
-    checkOptions(options, "version", "isDigest");
+  async sign(
+    name: string,
+    data: Data,
+    options: SignOptions & UserOptions = {},
+  ): Promise<keys.Signature> {
+    checkOptions(options, "user", "version", "isDigest");
     const isDigest = flag("isDigest", options.isDigest);
-    const request = { ...versionFields(name, options), input: bytes("data", data), isDigest };
+    const request = { ...this.versionFields(name, options), input: bytes("data", data), isDigest };
     const signed = await this.channel.call(METHOD.sign, request, options);
     return {
       signature: own(signed.signature),
@@ -233,11 +249,25 @@ export class KeyClient {
     };
   }
 
+  /** Returns the signer of one user's key. It needs a client from connect(). */
+  async wallet(name: string, user: UserId, options: WalletOptions = {}): Promise<Wallet> {
+    checkOptions(options, "version", "expectedPublicKey");
+    if (!this.hasApp)
+      throw new KmsError("FAILED_PRECONDITION", "wallet() needs a client from connect()");
+    const { version, ...rest } = options;
+    const signer = await this.signer(userKey(name, user), version, rest);
+    return { ...signer, address: signer.publicKey.address };
+  }
+
   /**
-   * Pins a version of a signing key, and its public key. Version 0 pins the version that is newest
-   * now, so a wallet should name its version.
+   * Pins a version of a signing key, and its public key. After connect(), the default is the
+   * application file's current version. Other clients need a version, and 0 pins the newest.
    */
-  async signer(name: string, version: number, options: SignerOptions = {}): Promise<Signer> {
+  async signer(
+    name: string,
+    version: number | undefined = this.hasApp ? 0 : undefined,
+    options: SignerOptions = {},
+  ): Promise<Signer> {
     checkOptions(options, "expectedPublicKey");
     const expected = expectedKey(options);
     const { timeoutMs, signal } = options;
@@ -247,9 +277,12 @@ export class KeyClient {
   }
 
   /** Returns a public key of this application, with the cluster's statement. */
-  async getPublicKey(name: string, options: PublicKeyOptions = {}): Promise<keys.PublicKey> {
-    checkOptions(options, "version");
-    const request = versionFields(name, options);
+  async getPublicKey(
+    name: string,
+    options: PublicKeyOptions & UserOptions = {},
+  ): Promise<keys.PublicKey> {
+    checkOptions(options, "user", "version");
+    const request = this.versionFields(name, options);
     return keys.publicKeyOf(await this.channel.call(METHOD.getPublicKey, request, options));
   }
 
@@ -266,7 +299,7 @@ export class KeyClient {
     options: PublicKeyOptions = {},
   ): Promise<keys.PublicKey> {
     checkOptions(options, "version");
-    const request = { appId: uint64("appId", appId), ...versionFields(name, options) };
+    const request = { appId: uint64("appId", appId), ...this.versionFields(name, options) };
     const method = PublicKeyService.method.getPublishedKey;
     return keys.publicKeyOf(await this.channel.call(method, request, options));
   }
@@ -274,7 +307,7 @@ export class KeyClient {
   /** Returns a secret that the application's owner or a delegate has stored, or throws NOT_FOUND. */
   async getSecret(name: string, options: CallOptions = {}): Promise<keys.Secret> {
     checkOptions(options);
-    const request = { name: requestName(name) };
+    const request = { name: this.keyName(name) };
     const { secret, value } = await this.channel.call(METHOD.getSecret, request, options);
     return keys.withHidden(keys.secretInfoOf(secret), "value", value);
   }
@@ -295,15 +328,37 @@ export class KeyClient {
     return new Retry(timeoutMs, signal);
   }
 
+  private keyName(name: string, options: UserOptions = {}): string {
+    if ("user" in options) return userKey(name, options.user);
+    if (this.hasApp && typeof name === "string" && /^[^#]*@/.test(name))
+      refuse(
+        "name: has an @, which would select another key. Pass a user's id to wallet(), or as `user`",
+      );
+    return requestName(name);
+  }
+
+  private cipherFields(name: string, options: CipherOptions) {
+    const { associatedData = "" } = options;
+    return {
+      name: this.keyName(name, options),
+      associatedData: bytes("associatedData", associatedData),
+    };
+  }
+
+  private versionFields(name: string, options: PublicKeyOptions & UserOptions) {
+    const { version = 0 } = options;
+    return { name: this.keyName(name, options), version: uint32("version", version) };
+  }
+
   private async batchCipher(
     method: typeof METHOD.batchEncrypt,
     name: string,
     items: readonly CipherItem[],
-    options: CallOptions,
+    options: UserOptions,
   ): Promise<(Bytes | KmsError)[]> {
-    checkOptions(options);
+    checkOptions(options, "user");
     if (!Array.isArray(items)) refuse("items: must be an array");
-    const request = { name: requestName(name), entries: items.map(cipherEntry) };
+    const request = { name: this.keyName(name, options), entries: items.map(cipherEntry) };
     const response = await this.channel.call(method, request, options);
     return response.items.map((item) => itemError(item) ?? own(item.output));
   }

@@ -12,7 +12,7 @@ export interface SignerSignOptions extends CallOptions {
 }
 
 export interface SignOptions extends SignerSignOptions {
-  /** The newest by default. */
+  /** By default the application file's current version, or else the newest. */
   version?: number;
 }
 
@@ -24,6 +24,12 @@ export interface Signer {
   readonly kid: string;
   /** As Client.sign. Throws KeyChangedError if the node signed with another key than the pinned key. */
   sign(data: Data, options?: SignerSignOptions): Promise<Bytes>;
+}
+
+/** The result of Client.wallet. Pass it to kmsAccount for viem, or to KmsSigner for ethers. */
+export interface Wallet extends Signer {
+  /** The Ethereum address of a secp256k1 key, otherwise empty. */
+  readonly address: string;
 }
 
 /** `alg` is the algorithm's name in a JWT. */

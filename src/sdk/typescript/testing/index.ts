@@ -6,9 +6,11 @@ import * as fs from "node:fs";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
-import { Client } from "novakms";
+import { Client, connect } from "novakms";
 
 export interface DevKmsOptions {
+  /** The path of an application file, which may be bound to a production cluster. */
+  app?: string;
   /** The node's settings, such as MASTER_SECRET_HEX or MAX_VALUE_SIZE. */
   settings?: Record<string, string | number | boolean>;
   /** The directory of nova-kms and novakms-agent; by default those of the packages, or the PATH. */
@@ -19,9 +21,9 @@ export interface DevKmsOptions {
 
 /** A running development node and its agent, with a new master secret and an empty store. */
 export interface DevKms {
-  /** Uses "nova-v2" and "quorum" by default. */
+  /** With `app`, a result of connect(). Otherwise it uses "nova-v2" and "quorum" by default. */
   readonly client: Client;
-  /** For `new Client({ socket })`, or as NOVAKMS_SOCKET of another program. */
+  /** For `connect({ socket })`, or as NOVAKMS_SOCKET of another program. */
   readonly socket: string;
   /** For `novakmsctl --dev-dir`. */
   readonly devDir: string;
@@ -32,7 +34,7 @@ export interface DevKms {
 }
 
 const PACKAGES = { "nova-kms": "novakms-testing", "novakms-agent": "novakms-agent-linux-x64" };
-const OPTIONS = ["settings", "programs", "timeoutMs"];
+const OPTIONS = ["app", "settings", "programs", "timeoutMs"];
 
 function isProgram(path: string): boolean {
   try {
@@ -66,12 +68,13 @@ function find(name: keyof typeof PACKAGES, programs?: string): string {
 
 function supervise(dir: string, options: DevKmsOptions): ChildProcess {
   const programs = [find("nova-kms", options.programs), find("novakms-agent", options.programs)];
+  const app = options.app === undefined ? [] : [resolve(options.app)];
   const script = fs.readFileSync(join(__dirname, "supervise.sh"), "utf8");
   const env: NodeJS.ProcessEnv = { PATH: process.env.PATH };
   for (const [name, value] of Object.entries(options.settings ?? {})) env[name] = `${value}`;
   const log = fs.openSync(join(dir, "log"), "a");
   try {
-    return spawn("/bin/sh", ["-c", script, "novakms-testing", dir, ...programs], {
+    return spawn("/bin/sh", ["-c", script, "novakms-testing", dir, ...programs, ...app], {
       env,
       stdio: ["pipe", "pipe", log],
       detached: true,
@@ -123,7 +126,10 @@ export async function startKms(options: DevKmsOptions = {}): Promise<DevKms> {
     const socket = await readSocket(child, options.timeoutMs ?? 60_000);
     // A missing stop() must not keep the test process alive.
     for (const handle of [child, child.stdin as Socket, child.stdout as Socket]) handle.unref();
-    client = new Client({ socket, kdf: "nova-v2", durability: "quorum" });
+    client =
+      options.app === undefined
+        ? new Client({ socket, kdf: "nova-v2", durability: "quorum" })
+        : await connect({ socket });
     return { client, socket, devDir: join(dir, "kms"), log, stop };
   } catch (error) {
     const why = `${(error as Error).message}\n${log()}`;

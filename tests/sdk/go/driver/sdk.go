@@ -19,7 +19,9 @@ import (
 
 func sdk() func(context.Context, order) object {
 	kms := must(novakms.New())
-	groups := []func(context.Context, order) (object, error){(&compound{kms: kms}).obey, (&keys{kms: kms}).obey}
+	named := &keys{kms: kms}
+	groups := []func(context.Context, order) (object, error){
+		(&connected{keys: named}).obey, (&compound{kms: kms}).obey, named.obey}
 	return func(ctx context.Context, o order) object {
 		if o.Method == "BecomeUser" {
 			check(syscall.Setuid(o.UID))

@@ -16,6 +16,19 @@ import (
 	"novakms/novakmstest"
 )
 
+func use(ctx context.Context, dev *novakmstest.DevKMS) (key []byte, address string, err error) {
+	if dev.Connected == nil {
+		key, err = dev.Client.Derive(ctx, "k", nil)
+		return key, "", err
+	}
+	wallet, err := dev.Connected.Wallet(ctx, "users", 42, nil)
+	if err != nil {
+		return nil, "", err
+	}
+	key, err = dev.Connected.Derive(ctx, "k", nil)
+	return key, wallet.Address(), err
+}
+
 func TestHelper(t *testing.T) {
 	var options struct {
 		novakmstest.Options
@@ -28,11 +41,11 @@ func TestHelper(t *testing.T) {
 	dev := novakmstest.Start(t, &options.Options)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	key, err := dev.Client.Derive(ctx, "k", nil)
+	key, address, err := use(ctx, dev)
 	if err != nil {
 		t.Fatal(err)
 	}
 	json.NewEncoder(os.Stdout).Encode(map[string]string{
-		"socket": dev.Socket, "devDir": dev.DevDir, "key": hex.EncodeToString(key), "log": dev.Log()})
+		"socket": dev.Socket, "devDir": dev.DevDir, "key": hex.EncodeToString(key) + address, "log": dev.Log()})
 	bufio.NewReader(os.Stdin).ReadString('\n')
 }

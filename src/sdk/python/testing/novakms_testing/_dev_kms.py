@@ -54,19 +54,24 @@ class DevKms:
     """
 
     socket: str
-    """For novakms.Client and novakms.AsyncClient, or as NOVAKMS_SOCKET of another program."""
+    """For novakms.connect and novakms.Client, or as NOVAKMS_SOCKET of another program."""
     dev_dir: Path
     """For novakmsctl --dev-dir."""
 
     def __init__(self, settings: Mapping[str, object] | None = None, *,
+                 app: str | os.PathLike[str] | None = None,
                  programs: str | os.PathLike[str] | None = None, timeout: float = 60.0) -> None:
         """Returns when keys are available. Raises StartError otherwise, at the latest after `timeout`
         seconds.
 
+        `app` is the path of an application file, which may be bound to a production cluster.
         `settings` are the node's, such as MASTER_SECRET_HEX or MAX_VALUE_SIZE. `programs` is the
         directory of nova-kms and novakms-agent; by default those of the wheels, or else of the PATH.
         """
         paths = [_find(name, programs) for name in _DISTRIBUTIONS]
+        self._has_app = app is not None
+        if app is not None:
+            paths.append(os.path.abspath(app))
         script = (_HERE / "supervise.sh").read_text()
         env = {"PATH": os.environ.get("PATH", ""),
                **{name: str(value).lower() if isinstance(value, bool) else str(value)
@@ -104,9 +109,12 @@ class DevKms:
             process.stdin.write(b"\n")
 
     def client(self) -> "novakms.Client":
-        """Returns a new client that uses nova-v2 and quorum by default. close() closes it."""
+        """Returns a new client, which close() closes. With an application file it is a result of
+        novakms.connect. Otherwise it uses nova-v2 and quorum by default."""
         # Not at the top: pytest imports this module in every run, also where the SDK is missing.
         import novakms
+        if self._has_app:
+            return self._stack.enter_context(novakms.connect(self.socket))
         return self._stack.enter_context(novakms.Client(self.socket, kdf="nova-v2", durability="quorum"))
 
     def log(self) -> str:

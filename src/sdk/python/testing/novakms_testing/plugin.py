@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The pytest fixtures. pytest loads this module through the package's entry point."""
+import os
 from collections.abc import Generator, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -18,16 +19,23 @@ def kms_settings() -> Mapping[str, object]:
 
 
 @pytest.fixture
-def dev_kms(kms_settings: Mapping[str, object]) -> Iterator[DevKms]:
+def kms_app() -> str | os.PathLike[str] | None:
+    """The path of the application file, or None. Override or parametrize this fixture."""
+    return None
+
+
+@pytest.fixture
+def dev_kms(kms_settings: Mapping[str, object],
+            kms_app: str | os.PathLike[str] | None) -> Iterator[DevKms]:
     """A development node and agent for this test alone. NOVAKMS_SOCKET names the agent's socket."""
-    with DevKms(kms_settings) as started, pytest.MonkeyPatch.context() as patch:
+    with DevKms(kms_settings, app=kms_app) as started, pytest.MonkeyPatch.context() as patch:
         patch.setenv("NOVAKMS_SOCKET", started.socket)
         yield started
 
 
 @pytest.fixture
 def kms(dev_kms: DevKms) -> "novakms.Client":
-    """A client of dev_kms that uses nova-v2 and quorum by default."""
+    """A client of dev_kms: from novakms.connect with kms_app, and otherwise with nova-v2 and quorum."""
     return dev_kms.client()
 
 
