@@ -20,8 +20,10 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
             "request",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
-            "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster"]
+            "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster", "app"]
 GROUPS = {"cluster": ["init"],
+          "app": ["init", "pin", "show", "check", "key"],
+          "app key": ["add", "rotate", "activate", "retire"],
           "recovery": ["status", "fetch", "check", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
           "request": ["show", "sign"],
@@ -636,7 +638,7 @@ def test_the_man_page_names_everything():
     text = run("--help").stdout.decode()
     for word in COMMANDS + re.findall(r"NOVAKMS_[A-Z_]+", text):
         assert word in page, word
-    for command in [[c] for c in COMMANDS] + [[g, verb] for g in GROUPS for verb in GROUPS[g]]:
+    for command in [[c] for c in COMMANDS] + [[*g.split(), verb] for g in GROUPS for verb in GROUPS[g]]:
         for option in options_of(command):
             assert option in page, option
 
@@ -679,7 +681,7 @@ def test_completion(tmp_path):
     assert complete("put", "k", "--durability", "q") == ["quorum"]
     assert complete("get", "--format", "") == ["hex", "base64", "raw"]
     assert complete("identity", "") == ["new", "show"]
-    assert {group: complete(group, "") for group in GROUPS} == GROUPS
+    assert {group: complete(*group.split(), "") for group in GROUPS} == GROUPS
     assert complete("key", "create", "k", "--type", "p") == ["p256"]
     assert complete("public-key", "k", "--format", "j") == ["jwk"]
     assert set(complete("recovery", "give", "--")) == options_of(["recovery", "give"])

@@ -26,12 +26,20 @@ OPTIONS = {
     "delete": f"{CALLER} durability if-version key-format",
     "list": f"{CALLER} key-format limit prefix",
     "batch": f"{CALLER} consistent durability format generation kdf key-format or-same",
+    "app init": f"{NODES} app app-id signer new from kdf generation current",
+    "app pin": f"{NODES} app app-id signer",
+    "app show": "app",
+    "app check": f"{CALLER} {SIGNING} app permission issued",
+    "app key add": "app type per-user public",
+    "app key rotate": "app",
+    "app key activate": "app version",
+    "app key retire": "app version",
     "key create": f"{CALLER} {OWNER} expected-public-key generation public type",
     "key rotate": f"{CALLER} confirm-reuse from-version generation",
     "key disable": f"{CALLER} {OWNER} version",
     "key enable": f"{CALLER} {OWNER} version",
     "key show": f"{CALLER} {OWNER}",
-    "key list": f"{CALLER} {OWNER}",
+    "key list": f"{CALLER} {OWNER} listing",
     "public-key": f"{CALLER} app-id format version",
     "verify-statement": "app-id format name signer",
     "sign": f"{CALLER} der digest file format input-format out version",
@@ -89,7 +97,7 @@ def test_help_fits_100_columns_and_has_an_example() -> None:
 
 
 def test_help_groups_commands_by_role() -> None:
-    roles = {role: re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M)
+    roles = {role: re.findall(r"^  (\S+(?: \S+){0,2})  ", rows, re.M)
              for role, rows in re.findall(r"commands for (.*):\n((?:.+\n)+)", help_of(""))}
     assert {name for names in roles.values() for name in names} == set(OPTIONS)
     for name, expected in (("sign", "an application"), ("secret set", "an application's owner"),
@@ -114,7 +122,8 @@ def test_the_examples_parse() -> None:
 
 
 @pytest.mark.parametrize("line, meant", [
-    ("rotate cards", ["key rotate"]), ("create cards", ["key create"]), ("lsit", ["list"]),
+    ("rotate cards", ["app key rotate", "key rotate"]),
+    ("create cards", ["key create"]), ("lsit", ["list"]),
     ("key rotat cards", ["key rotate"]), ("key sign k", ["sign"]), ("publickey k", ["public-key"]),
     ("list secrets", ["secret list"]), ("secrets", ["secret set", "secret list", "secret delete"]),
     ("key delete k", []), ("delete a b", []), ("frobnicate", []),

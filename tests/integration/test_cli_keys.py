@@ -68,7 +68,8 @@ def test_the_life_of_a_key(ctl: Ctl) -> None:
     shown = json.loads(ctl("key show life --json"))
     assert shown.pop("created_unix_ms") <= shown.pop("changed_unix_ms")
     assert shown == {"name": "life", "type": "xaes-256-gcm", "is_public": False, "newest_version": 3,
-                     "lowest_enabled_version": 3, "generation": 0}
+                     "lowest_enabled_version": 3, "generation": 0,
+                     "versions": [{"first": 1, "last": 3, "generation": 0}]}
     ctl("key disable life --version 3")
     assert b"life  xaes-256-gcm  newest 3  enabled none\n" in ctl("key list")
     ctl("key show lost", code=NOT_FOUND)

@@ -18,6 +18,7 @@ rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
 OFFLINE = {"request show", "request sign", "cluster init", "identity", "verify-statement", "anchor"}
+OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire"}
 SURVEYS = {"doctor": "", "upgrade": "2", "recover": ""}  # They always ask all instances.
 PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
 WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}
@@ -31,6 +32,9 @@ USES = {
     "delete": ["other {app}"],
     "list": ["= --prefix key {app}"],
     "batch": ["= derive batch.json {app}"],
+    "app init": ["--new --app {nonce}.app --cluster {cluster} --app-id {app_id}"],
+    "app pin": ["="],
+    "app check": ["="],
     "key create": ["signer --type ed25519 --public {app}", "signer --type ed25519 --public {app_owner}"],
     "key rotate": ["spare {app}"],
     "key disable": ["spare --version 1 {app}"],
@@ -70,7 +74,8 @@ VERIFY_STATUS = {"omits": 5, "relays": 4, "alters": 4}  # Its purpose is to repo
 
 class FalseNode(Intruder):
     """`relays` passes on everything, including node 1's document. `omits` gives no document.
-    `alters` proves its own code, and claims to collect shares for other custodians without approval."""
+    `alters` proves its own code, and claims to collect shares for other custodians without approval.
+    `forges` reports another signer, and `strays` another master secret. `is old` lacks ProveSigner."""
     conduct = "omits"
     received: frozenset[str] = frozenset()
 
@@ -80,6 +85,8 @@ class FalseNode(Intruder):
             self.received |= {name}
         if name == "GetAttestation" and self.conduct != "relays":
             return None if self.conduct == "omits" else super()._call(method, payload)
+        if name == "ProveSigner" and self.conduct == "is old":
+            return None
         try:
             with connect(self.cluster, 1) as conn:
                 response = conn.call_raw(method.removeprefix("novakms.v1."), payload)
@@ -88,6 +95,12 @@ class FalseNode(Intruder):
         if self.conduct == "alters" and name == "GetStatus":
             response = node_pb.GetStatusResponse(reason=FORGED, version=FORGED, collecting=9,
                                                  wallet=self.wallet.address)
+        if self.conduct == "forges" and name == "GetStatus":
+            response = node_pb.GetStatusResponse.FromString(response)
+            response.statement_signer = response.statement_signers[0].address = self.wallet.address
+        if self.conduct == "strays" and name == "GetStatus":
+            response = node_pb.GetStatusResponse.FromString(response)
+            response.master_secret_hash = b"\1" * 32
         if self.conduct == "alters" and name == "GetRecovery":
             response = recovery_pb.GetRecoveryResponse.FromString(response)
             response.is_waiting, response.requires_approval = True, False
@@ -108,6 +121,7 @@ class Scene:
                              ("key rotate", "spare {app}"),
                              ("key create", "cipher --type xaes-256-gcm {app}"),
                              ("encrypt", "cipher --out ciphertext {app}"),
+                             ("app init", "--new --cluster {cluster} --app-id {app_id}"),
                              ("backup", "kms.backup {owner}"),
                              ("recovery fetch", "--out shares {custodian}")):
             self.run(command, use, [], code=0)
@@ -126,7 +140,8 @@ class Scene:
         words = shlex.split(use.lstrip("=").format(
             app=shlex.join(["--identity", app["key_file"]]), app_id=app["app_id"], owner=owner,
             app_owner=f"{owner} --app-id {app['app_id']}", custodian=shlex.join(self.user.key),
-            witnesses=shlex.join(self.user.witnesses), nonce=self.nonce))
+            witnesses=shlex.join(self.user.witnesses), nonce=self.nonce,
+            cluster=shlex.quote(net.state["cluster_file"])))
         if nodes and command != "recovery give":
             words += ["--server", ",".join(node["url"] for node in nodes)]
         return self.user.run(*command.split(), *words, *options, code=code)
@@ -183,6 +198,24 @@ def test_a_survey_reports_the_false_node_and_believes_nothing(scene, command):
 def test_without_a_policy_the_false_node_is_believed(scene):
     scene.false.conduct = "alters"
     assert FORGED in scene.run("status", "", [scene.false.node], code=None).stdout
+
+
+def test_a_false_signer_is_not_pinned(scene):
+    false, real, use = scene.false, scene.world.cluster.node(1), USES["app init"][0]
+    false.conduct, forged = "forges", false.wallet.address.hex()
+    measured = "--measurement", scene.world.measurement(1)
+    assert forged not in scene.run("app init", use, [false.node, real], *measured, code=0).stdout
+    assert "different signers" in scene.run("app init", use, [false.node, real], code=4).stderr
+    done = scene.run("app init", use, [false.node], code=0)
+    assert forged in done.stdout and "only the registry vouches" in done.stderr
+    false.conduct = "strays"
+    assert "KMSRegistry names" in scene.run("app init", use, [false.node], code=4).stderr
+
+
+def test_a_node_that_cannot_prove_the_signer_is_reported(scene):
+    scene.false.conduct = "is old"
+    assert scene.run("app pin", "", [], code=0).stderr.count("too old to prove") == 1
+    assert "no node can prove" in scene.run("app check", "", [scene.false.node], code=1).stdout
 
 
 def test_the_false_node_gets_no_share_when_it_is_the_only_collector(scene):

@@ -6,7 +6,9 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
+    'app') echo 'init pin show check key' ;;
+    'app key') echo 'add rotate activate retire' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
@@ -30,6 +32,7 @@ _novakmsctl_operands() {
 _novakmsctl_values() {
     case "$1 $2" in
     *' --anchor-dir') echo 'DIR' ;;
+    *' --app') echo 'FILE' ;;
     *' --app-id') echo '' ;;
     *' --as') echo 'cluster owner app' ;;
     *' --associated-data') echo '' ;;
@@ -43,6 +46,7 @@ _novakmsctl_values() {
     *' --cluster') echo 'FILE' ;;
     *' --confirm-generation') echo '' ;;
     *' --context') echo '' ;;
+    *' --current') echo '' ;;
     *' --dev-dir') echo 'DIR' ;;
     *' --document') echo 'FILE' ;;
     *' --durability') echo 'local one-peer quorum' ;;
@@ -52,6 +56,7 @@ _novakmsctl_values() {
     'public-key --format') echo 'hex base64 raw pem jwk address' ;;
     'verify-statement --format') echo 'hex base64 raw pem jwk address' ;;
     *' --format') echo 'hex base64 raw' ;;
+    *' --from') echo 'FILE' ;;
     *' --from-version') echo '' ;;
     *' --generation') echo '' ;;
     *' --give-up') echo '' ;;
@@ -119,7 +124,7 @@ _novakmsctl() {
             ! _novakmsctl_values "$command" "$text" >/dev/null || option=$text
         else
             case $command in
-            '' | 'key' | 'secret' | 'cluster' | 'request' | 'recovery')
+            '' | 'app' | 'app key' | 'key' | 'secret' | 'cluster' | 'request' | 'recovery')
                 command+=${command:+ }$text
                 ;;
             *) operand_count=$((operand_count + 1)) ;;
@@ -129,7 +134,7 @@ _novakmsctl() {
     if [ -n "$option" ]; then
         choices=$(_novakmsctl_values "$command" "$option")
     elif [[ $word == -* ]]; then
-        # shellcheck disable=SC2086 # A command has up to two words.
+        # shellcheck disable=SC2086 # A command has up to three words.
         choices=$("$program" $command --help 2>/dev/null | sed -n 's/^  \(--[a-z-]*\).*/\1/p')
     else
         choices=$(_novakmsctl_operands "$command")

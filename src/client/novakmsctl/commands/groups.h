@@ -5,6 +5,8 @@
 #include "novakmsctl/common/command.h"
 
 extern const struct ctl_group ctl_kv_group;
+extern const struct ctl_group ctl_app_group;
+extern const struct ctl_group ctl_app_key_group;
 extern const struct ctl_group ctl_keys_group;
 extern const struct ctl_group ctl_secrets_group;
 extern const struct ctl_group ctl_cluster_group;

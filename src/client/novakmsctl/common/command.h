@@ -82,8 +82,8 @@ struct ctl_group {
      * before its command. */
     const struct cli_option *options;
     size_t option_count;
-    const char *start; /* The first word of its two-word commands and a space, or NULL. */
-    const char *help;  /* For that word. */
+    const char *start; /* The words before its commands' last word and a space, or NULL. */
+    const char *help;  /* For those words. */
 };
 
 /* Ends with NULL. */

@@ -13,10 +13,12 @@
 #include "crypto/generation.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/approval.pb-c.h"
+#include "novakms/v1/keys.pb-c.h"
 #include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/output.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
+#define KEY_SERVICE &novakms__v1__key_service__descriptor
 #define RECOVERY_SERVICE &novakms__v1__recovery_service__descriptor
 #define ROTATION_SERVICE &novakms__v1__rotation_service__descriptor
 
@@ -212,9 +214,14 @@ void ctl_nodes_ask_rotation(struct ctl_nodes *nodes) {
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer) {
     ASSERT(node->standing == CTL_NODE_ACCEPTED);
-    const bool is_rotation =
-        protobuf_c_service_descriptor_get_method_by_name(ROTATION_SERVICE, method) != NULL;
-    start(node, is_rotation ? ROTATION_SERVICE : RECOVERY_SERVICE, method, request, answer);
+    const ProtobufCServiceDescriptor *const services[] = { RECOVERY_SERVICE, ROTATION_SERVICE,
+                                                           KEY_SERVICE };
+    size_t idx = 0;
+    while (protobuf_c_service_descriptor_get_method_by_name(services[idx], method) == NULL) {
+        idx++;
+        ASSERT(idx < sizeof(services) / sizeof(services[0]));
+    }
+    start(node, services[idx], method, request, answer);
     await(nodes, answer);
 }
 

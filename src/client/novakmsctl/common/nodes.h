@@ -105,7 +105,7 @@ bool ctl_node_is_collector(const struct ctl_node *node);
 /* Completes node->evidence after ctl_nodes_ask, for a caller that checks it. May block. */
 void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node);
 
-/* Calls a method of RecoveryService or RotationService on an accepted node, and waits. */
+/* Calls a method of RecoveryService, RotationService or KeyService on an accepted node, and waits. */
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer);
 /* Likewise for ApprovalService: calls its method that takes this type of request. Only for a withdrawal may

@@ -24,7 +24,7 @@ struct walk {
     bool options_ended;
     bool help;
     bool wants_json;               /* Anywhere on the line. */
-    const struct ctl_group *group; /* The first of a command's two words, or NULL. */
+    const struct ctl_group *group; /* The first words of a command, or NULL. */
 };
 
 /* Reports an unknown option. After put or secret set it may be a secret value, so it is not echoed. */
@@ -53,7 +53,7 @@ static bool read_option(struct walk *w, const struct ctl_options *out) {
     return rc.err == E_OK;
 }
 
-/* Reads a command, or the second word of one. */
+/* Reads a command, or the next word of one. */
 static bool read_command(struct walk *w, struct ctl_options *out) {
     const char *text = w->line.argv[w->line.at];
     char name[SHOWN_MAX];
@@ -68,10 +68,10 @@ static bool read_command(struct walk *w, struct ctl_options *out) {
             return true;
         }
     }
-    const size_t len = strlen(text);
-    for (size_t i = 0; w->group == NULL && ctl_groups[i] != NULL; i++) {
+    const size_t len = strlen(name);
+    for (size_t i = 0; ctl_groups[i] != NULL; i++) {
         if (ctl_groups[i]->start != NULL && strlen(ctl_groups[i]->start) == len + 1 &&
-            strncmp(text, ctl_groups[i]->start, len) == 0) {
+            strncmp(name, ctl_groups[i]->start, len) == 0) {
             w->group = ctl_groups[i];
             return true;
         }

@@ -8,6 +8,7 @@
 
 #include "libnovakms/novakms_generations.h"
 #include "libnovakms/novakms_keys.h"
+#include "novakmsctl/commands/app/options.h"
 #include "novakmsctl/commands/approve/options.h"
 #include "novakmsctl/commands/audit/options.h"
 #include "novakmsctl/commands/backup/options.h"
@@ -90,6 +91,7 @@ struct ctl_options {
     bool names_identity; /* --identity is on the command line, not only in the environment. */
 
     /* Each group's own. All are here, because an option may come before its command. */
+    struct ctl_app_options app;
     struct ctl_approve_options approve;
     struct ctl_audit_options audit;
     struct ctl_backup_options backup;

@@ -107,7 +107,20 @@ const char *ctl_suggest_verbs(const struct ctl_group *group) {
             pending = last_word(group->commands[i].name);
         }
     }
+    for (size_t i = 0; ctl_groups[i] != NULL; i++) {
+        const char *start = ctl_groups[i]->start;
+        const size_t len = strlen(group->start);
+        if (ctl_groups[i] != group && start != NULL && strncmp(start, group->start, len) == 0) {
+            add(", ");
+            add(pending);
+            pending = start + len;
+        }
+    }
     add(message[0] == '\0' ? "" : " or ");
     add(pending);
+    const size_t end = strlen(message);
+    if (end > 0 && message[end - 1] == ' ') { /* From the start of a nested group. */
+        message[end - 1] = '\0';
+    }
     return message;
 }

@@ -5,7 +5,13 @@
 #pragma once
 
 #include "libnovakms/novakms_keys.h"
-#include "novakmsctl/common/options.h"
+#include "novakms/v1/keys.pb-c.h"
+#include "novakmsctl/common/owner.h"
+
+#define CTL_DISABLE_NOTE                                                                          \
+    "A loss of the cluster's data can undo this. Only `novakmsctl app key retire` survives both " \
+    "a "                                                                                          \
+    "loss and a restart of the application."
 
 /* The values of ctl_command.id. */
 enum {
@@ -41,10 +47,10 @@ enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client
 /* Needs no node. */
 enum ctl_exit ctl_verify_statement(const struct ctl_options *o);
 
-/* Prints a key's record, as text or as the command's JSON object. created is NULL except for `key
- * create`. */
-enum ctl_exit ctl_print_key(const struct ctl_options *o, const struct novakms_key_info *key,
-                            const bool *created);
-/* Prints one page of `key list`. Call it at least once. */
-enum ctl_exit ctl_print_keys(const struct ctl_options *o, const struct novakms_key_info keys[],
-                             size_t count);
+/* Prints a node's record of a key, as text or as the command's JSON object. A record of NULL is an error.
+ * created is NULL except for `key create`. */
+enum ctl_exit ctl_print_record(const struct ctl_options *o, const Novakms__V1__KeyInfo *record,
+                               const bool *created);
+/* Runs `key list`. `owner` has signed it; with NULL, the client is the application. */
+enum ctl_exit ctl_list_records(const struct ctl_options *o, struct novakms *client,
+                               struct ctl_owner *owner);

@@ -50,6 +50,9 @@ const char *ctl_check_key_options(const struct ctl_options *o) {
         return "verify-statement needs --signer 0x..., --app-id N and --name NAME. Never take them "
                "from the statement.";
     }
+    if (o->json && o->keys.is_listing) {
+        return "--json and --listing exclude each other.";
+    }
     if (o->json && o->command->shows_public_key && o->format != CTL_FORMAT_DEFAULT) {
         return "--json writes the statement with every form of the key; leave out --format.";
     }

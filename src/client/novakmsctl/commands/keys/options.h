@@ -26,5 +26,6 @@ struct ctl_keys_options {
     const char *associated_data_file;
     bool is_digest;
     bool der;
+    bool is_listing;
     const char *name;
 };

@@ -5,8 +5,6 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/owner.h"
 
-#define PAGE_COUNT 1000u
-
 static void message_free(ProtobufCMessage **message) {
     if (*message != NULL) {
         protobuf_c_message_free_unpacked(*message, NULL);
@@ -25,32 +23,10 @@ static ProtobufCMessage *call(const struct ctl_owner *owner, const char *method,
     ProtobufCMessage *response = ctl_owner_call(owner, &what, &result);
     *code = CTL_DONE;
     if (response == NULL) {
-        const bool is_write = operation != &owner_op_show_key && operation != &owner_op_list_keys;
+        const bool is_write = operation != &owner_op_show_key;
         *code = is_write ? ctl_report_conditional(result) : ctl_report(result);
     }
     return response;
-}
-
-/* Borrows the name. */
-static struct novakms_key_info info_of(const Novakms__V1__KeyInfo *key) {
-    return (struct novakms_key_info){ .name = key->name,
-                                      .type = (enum novakms_key_type)key->type,
-                                      .is_public = key->is_public != 0,
-                                      .newest_version = key->newest_version,
-                                      .lowest_enabled_version = key->lowest_enabled_version,
-                                      .generation = key->generation,
-                                      .created_unix_ms = key->created_unix_ms,
-                                      .changed_unix_ms = key->changed_unix_ms };
-}
-
-static enum ctl_exit print_key(const struct ctl_options *o, const Novakms__V1__KeyInfo *key,
-                               const bool *created) {
-    if (key == NULL) {
-        ctl_complain("the node's response is invalid: it describes no key.");
-        return CTL_OTHER;
-    }
-    const struct novakms_key_info info = info_of(key);
-    return ctl_print_key(o, &info, created);
 }
 
 static enum ctl_exit create(struct ctl_owner *owner) {
@@ -74,7 +50,7 @@ static enum ctl_exit create(struct ctl_owner *owner) {
         return code;
     }
     const bool created = out->created != 0;
-    return print_key(owner->o, out->key, &created);
+    return ctl_print_record(owner->o, out->key, &created);
 }
 
 static enum ctl_exit show(struct ctl_owner *owner) {
@@ -88,7 +64,7 @@ static enum ctl_exit show(struct ctl_owner *owner) {
     ProtobufCMessage *response = call(owner, "DescribeKey", &request.base, &code);
     const Novakms__V1__DescribeKeyResponse *out =
         (const Novakms__V1__DescribeKeyResponse *)response;
-    return out == NULL ? code : print_key(owner->o, out->key, NULL);
+    return out == NULL ? code : ctl_print_record(owner->o, out->key, NULL);
 }
 
 static enum ctl_exit disable(struct ctl_owner *owner) {
@@ -101,7 +77,7 @@ static enum ctl_exit disable(struct ctl_owner *owner) {
     key.version = owner->claim.version;
     AUTO(message_free) ProtobufCMessage *response = call(owner, "DisableKey", &request.base, &code);
     const Novakms__V1__DisableKeyResponse *out = (const Novakms__V1__DisableKeyResponse *)response;
-    return out == NULL ? code : print_key(owner->o, out->key, NULL);
+    return out == NULL ? code : ctl_print_record(owner->o, out->key, NULL);
 }
 
 static enum ctl_exit enable(struct ctl_owner *owner) {
@@ -113,44 +89,11 @@ static enum ctl_exit enable(struct ctl_owner *owner) {
     AUTO(message_free) ProtobufCMessage *response = call(owner, "EnableKey", &request.base, &code);
     const Novakms__V1__OwnerEnableKeyResponse *out =
         (const Novakms__V1__OwnerEnableKeyResponse *)response;
-    return out == NULL ? code : print_key(owner->o, out->key, NULL);
-}
-
-/* Moves `after` to the page's last name. */
-static enum ctl_exit print_page(const struct ctl_options *o,
-                                const Novakms__V1__ListKeysResponse *page,
-                                char after[static NOVAKMS_NAME_BYTES]) {
-    enum ctl_exit code = ctl_print_keys(o, NULL, 0);
-    for (size_t i = 0; i < page->n_keys && code == CTL_DONE; i++) {
-        const struct novakms_key_info info = info_of(page->keys[i]);
-        code = ctl_print_keys(o, &info, 1);
-    }
-    const char *last = page->n_keys == 0 ? "" : page->keys[page->n_keys - 1]->name;
-    if (page->has_more != 0 && (strcmp(last, after) <= 0 || strlen(last) >= NOVAKMS_NAME_BYTES)) {
-        ctl_complain("the node's list of keys does not advance.");
-        return CTL_OTHER;
-    }
-    text_copy(last, after, NOVAKMS_NAME_BYTES);
-    return code;
+    return out == NULL ? code : ctl_print_record(owner->o, out->key, NULL);
 }
 
 static enum ctl_exit list(struct ctl_owner *owner) {
-    Novakms__V1__OwnerListKeysRequest request = NOVAKMS__V1__OWNER_LIST_KEYS_REQUEST__INIT;
-    Novakms__V1__ListKeysRequest range = NOVAKMS__V1__LIST_KEYS_REQUEST__INIT;
-    char after[NOVAKMS_NAME_BYTES] = "";
-    enum ctl_exit code = CTL_DONE;
-    request.authorization = &owner->authorization;
-    request.request = &range;
-    range.after = after;
-    range.limit = PAGE_COUNT;
-    for (bool has_more = true; has_more && code == CTL_DONE;) {
-        AUTO(message_free)
-        ProtobufCMessage *response = call(owner, "ListKeys", &request.base, &code);
-        const Novakms__V1__ListKeysResponse *page = (const Novakms__V1__ListKeysResponse *)response;
-        has_more = page != NULL && page->has_more != 0;
-        code = page == NULL ? code : print_page(owner->o, page, after);
-    }
-    return code;
+    return ctl_list_records(owner->o, owner->client, owner);
 }
 
 enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client) {

@@ -32,6 +32,8 @@ static const struct cli_option options[] = {
       "For p256: the input is a SHA-256 digest, not the message." },
     { "der", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(keys.der), "",
       "For p256 and secp256k1: encode the signature in DER, as OpenSSL and X.509 expect." },
+    { "listing", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(keys.is_listing), "",
+      "Write a listing for app init --from." },
     { "name", "NAME", NULL, 0, cli_parse_text, CTL_FIELD(keys.name), "a key's name",
       "The key that the statement must be about." },
 };
@@ -87,6 +89,7 @@ static const struct ctl_option_use key_show_options[] = {
 };
 
 static const struct ctl_option_use key_list_options[] = {
+    { .name = "listing" },
     CTL_OWNER_USES,
     { 0 },
 };
@@ -197,6 +200,7 @@ static const struct ctl_command commands[] = {
         .operand_max = 1,
         .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Disable version N and all older ones. Only the owner can undo this.",
+        .details = CTL_DISABLE_NOTE,
         .example = "key disable cards --version 1",
         .options = key_disable_options,
         .option_sets = CTL_CALLER_OPTIONS,

@@ -14,6 +14,7 @@ struct ctl_kv_options {
     const char *context;
     uint32_t length;
     enum novakms_kdf kdf;
+    bool has_kdf;
     enum novakms_durability durability;
     bool only_new;
     bool proven_absence;

@@ -15,7 +15,9 @@ static bool parse_length(const char *text, void *field) {
 static bool parse_kdf(const char *text, void *field) {
     static const char *const names[] = { "nova-v1", "nova-v2" };
     size_t i = ctl_name_index(text, names, 2);
-    *(enum novakms_kdf *)field = i == 1 ? NOVAKMS_KDF_NOVA_V2 : NOVAKMS_KDF_NOVA_V1;
+    struct ctl_kv_options *kv = field;
+    kv->has_kdf = true;
+    kv->kdf = i == 1 ? NOVAKMS_KDF_NOVA_V2 : NOVAKMS_KDF_NOVA_V1;
     return i < 2;
 }
 
@@ -34,8 +36,7 @@ static const struct cli_option options[] = {
       "Additional input to the derivation." },
     { "length", "N", NULL, 0, parse_length, CTL_FIELD(kv.length), "a number from 1 to 1024",
       "Key length in bytes. Default 32." },
-    { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", 0, parse_kdf, CTL_FIELD(kv.kdf),
-      "nova-v1 or nova-v2",
+    { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", 0, parse_kdf, CTL_FIELD(kv), "nova-v1 or nova-v2",
       "The key derivation function. Default nova-v1; use nova-v2 for new keys." },
     { "durability", "local|one-peer|quorum", "NOVAKMS_DURABILITY", 0, parse_durability,
       CTL_FIELD(kv.durability), "local, one-peer or quorum",

@@ -1,0 +1,293 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The app check command, which compares an application file with its cluster. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/plan.h"
+#include "novakmsctl/commands/app/show.h"
+#include "novakmsctl/commands/app/signers.h"
+#include "novakmsctl/common/key_records.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/run.h"
+#include "novakmsctl/common/trust.h"
+
+#define MESSAGE_BYTES 640
+
+struct check {
+    struct ctl_document doc;
+    struct ctl_signers signers;
+    json_t *problems; /* Objects with a message, and perhaps a corrected line. */
+    bool lacks_memory;
+    bool has_records;
+    size_t matched_count; /* The file's keys that have a record. */
+    char *plan;           /* Owned. */
+};
+
+/* A ctl_call_fn has no argument for it. */
+static struct check *running;
+
+static void check_close(struct check *c) {
+    ctl_document_close(&c->doc);
+    json_decref(c->problems);
+    free(c->plan);
+    running = NULL;
+}
+
+/* corrected may be NULL. */
+__attribute__((format(printf, 3, 4))) static void
+add_problem(struct check *c, const struct app_key *corrected, const char *format, ...) {
+    char message[MESSAGE_BYTES];
+    char line[APP_KEY_LINE_BYTES];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(message, sizeof(message), format, args);
+    va_end(args);
+    json_t *problem = json_pack("{s:s,s:s?}", "message", message, "line",
+                                corrected == NULL ? NULL : app_key_format(corrected, line));
+    c->lacks_memory = json_array_append_new(c->problems, problem) != 0 || c->lacks_memory;
+}
+
+/* ---- Records ---- */
+
+static void compare_key(struct check *c, const struct app_key *key, const struct app_key *record) {
+    struct app_key corrected;
+    app_key_correct(key, record, &corrected);
+    const uint32_t conflict = app_key_find_conflict(key, record, key->retired_version);
+    if (conflict != 0) {
+        add_problem(c, &corrected,
+                    "version %" PRIu32 " of %s is another key in the cluster's record. If the "
+                    "application used this version before the cluster lost data, keep the file. "
+                    "Otherwise replace line %zu with:",
+                    conflict, key->name, key->line);
+    } else if (key->is_public != record->is_public) {
+        add_problem(c, &corrected,
+                    "%s is %s in the cluster, which cannot change. Replace line %zu with:",
+                    key->name, record->is_public ? "public" : "not public", key->line);
+    } else if (record->newest_version > key->newest_version) {
+        add_problem(c, &corrected,
+                    "the cluster has version %" PRIu32
+                    " of %s, which the file lacks. Use the newest "
+                    "file, or replace line %zu with:",
+                    record->newest_version, key->name, key->line);
+    }
+    if (key->current_version != 0 && key->current_version <= record->retired_version) {
+        add_problem(c, NULL,
+                    "the current version %" PRIu32 " of %s is disabled in the cluster. Activate a "
+                    "later version, or have the owner run `novakmsctl key enable`.",
+                    key->current_version, key->name);
+    }
+}
+
+static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info) {
+    struct check *c = ctx;
+    struct app_key record;
+    struct status why = { 0 };
+    if (app_key_of_record(info, &record, &why).err != E_OK) {
+        ctl_complain("%s.", why.text);
+        return CTL_OTHER;
+    }
+    const struct app_key *key = app_file_find(&c->doc.file, span_str(record.name));
+    if (key != NULL) {
+        c->matched_count++;
+        compare_key(c, key, &record);
+    } else if (record.current_version != 0) {
+        add_problem(
+            c, &record,
+            "the cluster has a key %s, which the file lacks. Disable it with `novakmsctl key "
+            "disable` if it is unused, or add this line with the version in use as current:",
+            record.name);
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit compare_records(const struct ctl_options *o, struct novakms *client) {
+    struct ctl_owner owner = { .o = o, .client = client, .claim.operation = &owner_op_list_keys };
+    enum ctl_exit code = CTL_DONE;
+    if (!ctl_owner_sign(&owner, &code)) {
+        return code;
+    }
+    running->has_records = true;
+    return ctl_records_walk(client, &owner, running, compare_record);
+}
+
+/* ---- The report ---- */
+
+static json_t *old_keys_json(const struct check *c) {
+    json_auto_t *names = json_array();
+    for (size_t i = 0; i < c->doc.file.key_count; i++) {
+        const struct app_key *key = &c->doc.file.keys[i];
+        if (ctl_plan_last_old_version(key, c->signers.newest) != 0 &&
+            json_array_append_new(names, json_string(key->name)) != 0) {
+            return NULL;
+        }
+    }
+    return json_incref(names);
+}
+
+static json_t *steps_json(const char *plan) {
+    json_auto_t *steps = json_array();
+    struct span rest = span_str(plan);
+    struct span line = SPAN_EMPTY;
+    while (text_next_line(&rest, &line)) {
+        char *copy = strndup((const char *)line.ptr, line.len);
+        json_t *step = copy == NULL ? NULL : ctl_json_text(copy);
+        free(copy);
+        if (json_array_append_new(steps, step) != 0) {
+            return NULL;
+        }
+    }
+    return json_incref(steps);
+}
+
+/* failure is NULL if the check has passed. */
+static enum ctl_exit print_json(const struct check *c, const char *failure) {
+    const struct app_file *file = &c->doc.file;
+    json_t *error = failure == NULL
+                        ? NULL
+                        : json_pack("{s:s,s:s,s:i,s:b}", "code", "FAILED_PRECONDITION", "message",
+                                    failure, "retry_after_ms", 0, "maybe_executed", 0);
+    return ctl_json_print(json_pack(
+        "{s:o,s:I,s:I,s:I,s:b,s:b,s:O,s:o,s:o,s:o*}", "file", ctl_json_text(c->doc.path),
+        "signer_generation", (json_int_t)file->signer_generation, "newest_generation",
+        (json_int_t)c->signers.newest, "derive_generation", (json_int_t)file->derive_generation,
+        "chain_compared", (int)c->signers.is_on_chain, "records_compared", (int)c->has_records,
+        "problems", c->problems, "keys_to_move", old_keys_json(c), "steps", steps_json(c->plan),
+        "error", error));
+}
+
+static void print_summary(const struct ctl_options *o, const struct check *c) {
+    const struct app_file *file = &c->doc.file;
+    printf("cluster  %s\n", c->signers.is_on_chain ? "matches the file and the chain"
+                                                   : "for development; no chain was read");
+    printf("signer   reported by %zu node%s%s; %s\n", c->signers.node_count,
+           c->signers.node_count == 1 ? "" : "s",
+           ctl_trust_is_chosen(o->trust) ? " with an accepted measurement" : " in the registry",
+           file->signer_generation == c->signers.newest ? "it is the newest" : "it is retired");
+    if (c->has_records) {
+        printf("records  compared; %zu of the file's %zu keys have one%s\n", c->matched_count,
+               file->key_count,
+               c->matched_count < file->key_count ? ", and the agent creates the others" : "");
+    } else {
+        printf(
+            "records  none compared: that needs the owner's key, with --identity or --sign-with\n");
+    }
+    for (size_t i = 0; i < json_array_size(c->problems); i++) {
+        const json_t *problem = json_array_get(c->problems, i);
+        const char *line = json_string_value(json_object_get(problem, "line"));
+        printf("problem  %s\n", json_string_value(json_object_get(problem, "message")));
+        if (line != NULL) {
+            printf("         %s\n", line);
+        }
+    }
+}
+
+static void print_plan(const struct check *c) {
+    const struct app_file *file = &c->doc.file;
+    const char *heading = "\nThese keys come from retired generations of the master secret:\n";
+    char range[CTL_RANGE_TEXT_BYTES];
+    for (size_t i = 0; i < file->key_count; i++) {
+        const struct app_key *key = &file->keys[i];
+        const uint32_t last = ctl_plan_last_old_version(key, c->signers.newest);
+        if (last != 0) {
+            printf("%s  %s, %s\n", heading, key->name,
+                   ctl_range_text(key->retired_version + 1, last, range));
+            heading = "";
+        }
+    }
+    if (c->plan[0] != '\0') {
+        printf("\nTo move to generation %" PRIu32 ", take these steps in order:\n",
+               c->signers.newest);
+    }
+    struct span rest = span_str(c->plan);
+    struct span line = SPAN_EMPTY;
+    while (text_next_line(&rest, &line)) {
+        printf("  %.*s\n", (int)line.len, (const char *)line.ptr);
+    }
+    if (file->derive_generation < c->signers.newest) {
+        printf("\nDerived keys stay in generation %" PRIu32
+               ": no command changes them. Replace any that you use\n"
+               "with named keys, or name generation %" PRIu32 " in the calls.\n",
+               file->derive_generation, c->signers.newest);
+    }
+}
+
+static enum ctl_exit report(const struct ctl_options *o, struct check *c) {
+    size_t len = 0;
+    FILE *plan = open_memstream(&c->plan, &len);
+    if (plan != NULL) {
+        ctl_plan_write(plan, o, &c->doc, c->signers.newest);
+    }
+    if (plan == NULL || fclose(plan) != 0 || c->lacks_memory) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    char failure[64];
+    const size_t count = json_array_size(c->problems);
+    (void)snprintf(failure, sizeof(failure), "the check found %zu problem%s.", count,
+                   count == 1 ? "" : "s");
+    enum ctl_exit code = CTL_DONE;
+    if (o->json) {
+        code = print_json(c, count == 0 ? NULL : failure);
+    } else {
+        print_summary(o, c);
+        print_plan(c);
+        code = ctl_finish(CTL_DONE); /* The report precedes the error message. */
+    }
+    if (count > 0) {
+        ctl_complain("%s", failure);
+    }
+    return count > 0 ? CTL_OTHER : code;
+}
+
+/* ---- The command ---- */
+
+static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
+    const struct app_file *file = &c->doc.file;
+    if (!file->is_bound) {
+        ctl_complain("%s is valid, but for development only. Bind it with `novakmsctl app pin "
+                     "--cluster FILE --app-id N --measurement 0x...`.",
+                     c->doc.path);
+        return CTL_OTHER;
+    }
+    enum ctl_exit code = ctl_app_aim(file, o);
+    code = code == CTL_DONE ? ctl_signers_ask(o, &c->signers) : code;
+    code = code == CTL_DONE ? ctl_signers_match(&c->signers, file) : code;
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (c->signers.old_count == c->signers.node_count) {
+        add_problem(c, NULL,
+                    "no node can prove the signer. The cluster needs a release after 0.3.0.");
+    }
+    if (file->signer_generation < c->signers.newest) {
+        add_problem(c, NULL,
+                    "the master secret was rotated. The file pins generation %" PRIu32
+                    ", which no longer protects the application.",
+                    file->signer_generation);
+    }
+    return CTL_DONE;
+}
+
+enum ctl_exit ctl_app_check(const struct ctl_options *o) {
+    AUTO(check_close) struct check c = { .problems = json_array() };
+    struct ctl_options aimed = *o;
+    enum ctl_exit code = ctl_document_read(o, &c.doc);
+    code = code == CTL_DONE ? compare_cluster(&aimed, &c) : code;
+    if (code != CTL_DONE) {
+        return code;
+    }
+    /* The environment's identity is an application's. Writing a request must not hide a problem. */
+    const bool is_owner =
+        o->names_identity || o->where.dev_dir != NULL || ctl_has_signing_option(o);
+    if (is_owner && (!ctl_signs_later(o) || json_array_size(c.problems) == 0)) {
+        running = &c;
+        code = ctl_run_call(&aimed, compare_records, CTL_IDENTITY_SIGNS);
+        if (code != CTL_DONE || !c.has_records) {
+            return code;
+        }
+    }
+    return report(o, &c);
+}

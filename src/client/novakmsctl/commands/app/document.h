@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An application file together with its text. A command changes the parsed file, and saving rewrites only the
+ * lines that differ, so comments, order and line ends survive. Functions that return an exit code have printed
+ * any error. One thread; several processes may edit a file at once. */
+#pragma once
+
+#include <limits.h>
+#include <stdio.h>
+
+#include "libnovakms/app_file.h"
+#include "novakmsctl/common/options.h"
+
+#define CTL_APP_DEFAULT_PATH "novakms.app"
+
+/* A zeroed document is closed. */
+struct ctl_document {
+    struct app_file file; /* A new key has line 0. */
+    const char *path;     /* Static memory. */
+    struct writer bytes;  /* Owned. */
+    struct span text;     /* The bytes after the byte-order mark. */
+    FILE *lock;
+    bool is_new;
+    bool is_changed; /* Set by ctl_document_save. */
+};
+
+/* Reads the file of --app. The caller closes *out, also on error. */
+enum ctl_exit ctl_document_read(const struct ctl_options *o, struct ctl_document *out);
+/* Likewise, but first waits for other editors, and excludes them until the document is closed. */
+enum ctl_exit ctl_document_edit(const struct ctl_options *o, struct ctl_document *out);
+/* Starts an unbound document without keys. Fails if the file exists. */
+enum ctl_exit ctl_document_start(const struct ctl_options *o, struct ctl_document *out);
+/* Copies a key into the document, which must not have one of that name. Invalidates pointers to its keys. */
+enum ctl_exit ctl_document_add(struct ctl_document *doc, const struct app_key *key);
+/* Writes the file atomically if it has changed and is valid. A new document never replaces a file. Call it once. */
+enum ctl_exit ctl_document_save(struct ctl_document *doc);
+void ctl_document_close(struct ctl_document *doc);

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The app key commands, which add, rotate, activate and retire the keys of an application file. */
+#include <inttypes.h>
+
+#include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/show.h"
+#include "novakmsctl/common/output.h"
+
+#define DEPLOY "Next: commit the file, and deploy it.\n"
+
+/* A command changes `key`, and then tells what that means. */
+struct edit {
+    const struct ctl_options *o;
+    struct ctl_document doc;
+    struct app_key *key;
+    struct app_key old;
+};
+
+static bool is_signing(const struct app_key *key) {
+    return key->type != NAMED_KEY_XAES_256_GCM && key->type != NAMED_KEY_AGE;
+}
+
+static enum ctl_exit run(const struct ctl_options *o, enum ctl_exit (*change)(struct edit *e),
+                         void (*tell)(const struct edit *e)) {
+    struct edit e = { .o = o };
+    enum ctl_exit code = ctl_document_edit(o, &e.doc);
+    const struct app_key *found =
+        code == CTL_DONE ? app_file_find(&e.doc.file, span_str(o->operands[0])) : NULL;
+    if (found != NULL) {
+        e.key = &e.doc.file.keys[found - e.doc.file.keys];
+        e.old = *found;
+    }
+    code = code == CTL_DONE ? change(&e) : code;
+    code = code == CTL_DONE ? ctl_document_save(&e.doc) : code;
+    if (code == CTL_DONE && o->json) {
+        code = ctl_app_print_json(&e.doc);
+    } else if (code == CTL_DONE) {
+        tell(&e);
+    }
+    ctl_document_close(&e.doc);
+    return code;
+}
+
+/* Returns false after an error message, unless the file has the key, and the version of --version. */
+static bool is_declared(const struct edit *e) {
+    char range[CTL_RANGE_TEXT_BYTES];
+    if (e->key == NULL) {
+        ctl_complain("%s has no key %s; `novakmsctl app show` lists its keys.", e->doc.path,
+                     e->o->operands[0]);
+        return false;
+    }
+    if (e->o->keys.key_version > e->key->newest_version) {
+        ctl_complain("%s has only %s; `novakmsctl app key rotate` adds a version.", e->key->name,
+                     ctl_range_text(1, e->key->newest_version, range));
+        return false;
+    }
+    return true;
+}
+
+/* ---- add ---- */
+
+static enum ctl_exit add(struct edit *e) {
+    const struct app_file *file = &e->doc.file;
+    struct app_key key = { .type = (enum named_key_type)e->o->keys.key_type,
+                           .is_public = e->o->keys.is_public,
+                           .is_per_user = e->o->app.is_per_user,
+                           .has_generations = file->is_bound,
+                           .current_version = 1 };
+    if (e->key == NULL) {
+        text_copy(e->o->operands[0], key.name, sizeof(key.name));
+        ASSERT(app_key_add_version(&key, file->signer_generation).err == E_OK);
+        return ctl_document_add(&e->doc, &key);
+    }
+    if (e->key->type != key.type || e->key->is_public != key.is_public ||
+        e->key->is_per_user != key.is_per_user) {
+        ctl_complain(
+            "%s already has a key %s (%s%s%s), and a key never changes; choose another name.",
+            e->doc.path, e->key->name, named_key_type_name(e->key->type),
+            e->key->is_per_user ? ", per user" : "", e->key->is_public ? ", public" : "");
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+static void tell_added(const struct edit *e) {
+    if (!e->doc.is_changed) {
+        printf("The file already has the key %s.\n", e->o->operands[0]);
+        return;
+    }
+    printf("Added the key %s (%s%s%s).\n", e->o->operands[0],
+           named_key_type_name((enum named_key_type)e->o->keys.key_type),
+           e->o->app.is_per_user ? ", one for each user" : "",
+           e->o->keys.is_public ? ", public" : "");
+    printf("Next: commit the file. The agent creates the key when it starts with this file.\n");
+}
+
+enum ctl_exit ctl_app_key_add(const struct ctl_options *o) {
+    return run(o, add, tell_added);
+}
+
+/* ---- rotate ---- */
+
+static enum ctl_exit rotate(struct edit *e) {
+    if (!is_declared(e)) {
+        return CTL_NOT_FOUND;
+    }
+    if (app_key_add_version(e->key, e->doc.file.signer_generation).err != E_OK) {
+        ctl_complain("a key has at most %u versions; add a key with another name.",
+                     NAMED_KEY_VERSION_MAX);
+        return CTL_OTHER;
+    }
+    if (e->key->current_version == 0) {
+        e->key->current_version = e->key->newest_version;
+    }
+    return CTL_DONE;
+}
+
+static void tell_rotated(const struct edit *e) {
+    const struct app_key *key = e->key;
+    printf("Added version %" PRIu32 " of %s. ", key->newest_version, key->name);
+    if (e->old.current_version == 0) {
+        printf("It is current, because all other versions are retired.\n" DEPLOY);
+        return;
+    }
+    printf("Nothing changes for users: version %" PRIu32 " is still current.\n"
+           "Next: commit the file, and deploy it. Once every running image has it:\n  ",
+           key->current_version);
+    ctl_app_put_command(stdout, &e->doc, "key activate %s", key->name);
+    printf("\n");
+}
+
+enum ctl_exit ctl_app_key_rotate(const struct ctl_options *o) {
+    return run(o, rotate, tell_rotated);
+}
+
+/* ---- activate ---- */
+
+static enum ctl_exit activate(struct edit *e) {
+    if (!is_declared(e)) {
+        return CTL_NOT_FOUND;
+    }
+    const uint32_t given = e->o->keys.key_version;
+    const uint32_t version = given != 0 ? given : e->key->newest_version;
+    if (version <= e->key->retired_version) {
+        ctl_complain("version %" PRIu32
+                     " of %s is retired; `novakmsctl app key rotate` adds a version.",
+                     version, e->key->name);
+        return CTL_OTHER;
+    }
+    if (app_key_generation(e->key, version) < e->doc.file.signer_generation) {
+        ctl_warn("warning: version %" PRIu32 " of %s comes from a retired generation of the master "
+                 "secret; see `novakmsctl app check`.",
+                 version, e->key->name);
+    }
+    e->key->current_version = version;
+    return CTL_DONE;
+}
+
+static void tell_activated(const struct edit *e) {
+    const struct app_key *key = e->key;
+    const uint32_t former = e->old.current_version;
+    printf("Version %" PRIu32 " of %s is %s current.\n", key->current_version, key->name,
+           e->doc.is_changed ? "now" : "already");
+    if (!e->doc.is_changed) {
+        return;
+    }
+    if (key->type == NAMED_KEY_XAES_256_GCM) {
+        printf("New ciphertexts use it, and existing ones still decrypt.\n");
+    } else {
+        printf("%s public key and address change. Calls with version=%" PRIu32
+               " reach the former ones.\n",
+               key->is_per_user ? "Every user's" : "The key's", former);
+    }
+    printf("Next: commit the file. Deploy it only once every running image has version %" PRIu32
+           ".\n",
+           key->current_version);
+    if (former < key->current_version) {
+        printf("Later, when %s:\n  ", is_signing(key)
+                                          ? "nothing depends on the former addresses"
+                                          : "all data is encrypted with the new version");
+        ctl_app_put_command(stdout, &e->doc, "key retire %s --version %" PRIu32, key->name,
+                            key->current_version - 1);
+        printf("\n");
+    }
+}
+
+enum ctl_exit ctl_app_key_activate(const struct ctl_options *o) {
+    return run(o, activate, tell_activated);
+}
+
+/* ---- retire ---- */
+
+static enum ctl_exit retire(struct edit *e) {
+    if (!is_declared(e)) {
+        return CTL_NOT_FOUND;
+    }
+    const uint32_t version = e->o->keys.key_version;
+    if (version <= e->key->retired_version) {
+        return CTL_DONE;
+    }
+    if (version >= e->key->current_version) {
+        ctl_complain("that would retire version %" PRIu32 " of %s, which is current. First make a "
+                     "later version current, with `novakmsctl app key rotate` and `activate`.",
+                     e->key->current_version, e->key->name);
+        return CTL_OTHER;
+    }
+    e->key->retired_version = version;
+    return CTL_DONE;
+}
+
+static void tell_retired(const struct edit *e) {
+    const struct app_key *key = e->key;
+    char range[CTL_RANGE_TEXT_BYTES];
+    if (!e->doc.is_changed) {
+        printf("Version %" PRIu32 " of %s is already retired.\n", e->o->keys.key_version,
+               key->name);
+        return;
+    }
+    (void)ctl_range_text(e->old.retired_version + 1, key->retired_version, range);
+    printf("Retired %s of %s. An image with this file cannot %s with %s.\n", range, key->name,
+           is_signing(key) ? "sign" : "decrypt", range);
+    printf("First %s. Then commit the file, and deploy it.\n"
+           "Images with an older file are not affected.\n",
+           is_signing(key)              ? "move all funds and rights away from the former addresses"
+           : key->type == NAMED_KEY_AGE ? "encrypt all data again, to the current recipient"
+                                        : "rewrap all data, including its backups");
+}
+
+enum ctl_exit ctl_app_key_retire(const struct ctl_options *o) {
+    return run(o, retire, tell_retired);
+}

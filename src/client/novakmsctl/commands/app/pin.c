@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands app init and app pin, which bind an application file to a cluster and choose its signer. */
+#include <inttypes.h>
+
+#include "base/text.h"
+#include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/listing.h"
+#include "novakmsctl/commands/app/show.h"
+#include "novakmsctl/commands/app/signers.h"
+#include "novakmsctl/common/command.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
+
+/* ---- The signer ---- */
+
+/* Reads a list of GENERATION=0x... */
+static RC read_numbered(struct span list, struct ctl_signers *out) {
+    struct span item = SPAN_EMPTY;
+    while (text_next(&list, &item)) {
+        const struct span rest = text_find(item, "=");
+        uint64_t generation = 0;
+        ENSURE(rest.len > 0, MALFORMED);
+        TRY(bytes_parse_decimal((struct span){ item.ptr, item.len - rest.len }, GENERATION_MAX,
+                                &generation));
+        ENSURE(wallet_is_zero(&out->at[generation]), MALFORMED);
+        TRY(text_read_wallet((struct span){ rest.ptr + 1, rest.len - 1 }, &out->at[generation]));
+        out->newest = generation > out->newest ? (uint32_t)generation : out->newest;
+    }
+    ENSURE(!wallet_is_zero(&out->at[out->newest]), MALFORMED);
+    return OK;
+}
+
+static enum ctl_exit require_newest(const struct ctl_signers *signers, const struct wallet *given) {
+    if (wallet_equal(given, &signers->at[signers->newest])) {
+        return CTL_DONE;
+    }
+    bool is_retired = false;
+    for (uint32_t i = 0; i < signers->newest; i++) {
+        is_retired = is_retired || wallet_equal(given, &signers->at[i]);
+    }
+    ctl_complain("%s. Ask the cluster's operator for the newest signer.",
+                 is_retired ? "--signer is of a retired generation, so it protects nothing"
+                            : "the nodes do not have the signer of --signer");
+    return CTL_PERMISSION;
+}
+
+/* Finds the signer to pin, which is the newest of *out. The file's present signer has no say in that. */
+static enum ctl_exit find_signers(const struct ctl_options *o, struct ctl_signers *out) {
+    if (o->signer == NULL) {
+        return ctl_signers_ask(o, out);
+    }
+    struct wallet given = { 0 };
+    if (text_read_wallet(text_setting(o->signer), &given).err == E_OK && !wallet_is_zero(&given)) {
+        const enum ctl_exit code = ctl_signers_ask(o, out);
+        return code == CTL_DONE ? require_newest(out, &given) : code;
+    }
+    if (read_numbered(text_setting(o->signer), out).err != E_OK) {
+        ctl_complain(
+            "--signer must be 0x and 40 hex digits, or GENERATION=0x..., or a list of those "
+            "with commas.");
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+static void warn_if_unproved(const struct ctl_options *o) {
+    if (o->signer == NULL && !ctl_trust_is_chosen(o->trust)) {
+        ctl_warn(
+            "warning: only the registry vouches for this signer. To verify it, run `novakmsctl "
+            "app pin` with --measurement 0x... or --signer 0x... from a source that you trust.");
+    }
+}
+
+static void tell_signer(const struct ctl_options *o, const struct app_file *file,
+                        const struct ctl_signers *signers) {
+    char address[WALLET_TEXT_BYTES];
+    printf("Its signer is %s", wallet_format(&file->signer, address));
+    if (o->signer != NULL) {
+        printf(", from --signer.\n");
+    } else if (ctl_trust_is_chosen(o->trust)) {
+        printf(", from %zu node%s with an accepted measurement.\n", signers->node_count,
+               signers->node_count == 1 ? "" : "s");
+    } else {
+        printf(", from the nodes in the registry.\n");
+    }
+}
+
+/* ---- Binding ---- */
+
+/* Gives the file the options' cluster, and the newest signer. */
+static enum ctl_exit bind_file(const struct ctl_options *o, struct app_file *file,
+                               struct ctl_signers *signers) {
+    const struct ctl_cluster_file *cluster = o->cluster.file;
+    if (cluster == NULL || o->app_id == 0) {
+        ctl_complain("%s needs --cluster FILE and --app-id N to bind the file to a cluster.",
+                     o->command->name);
+        return CTL_USAGE;
+    }
+    const enum ctl_exit code = find_signers(o, signers);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    file->is_bound = true;
+    file->app_id = o->app_id;
+    file->chain_id = cluster->chain_id;
+    file->app_registry = cluster->app_registry;
+    file->kms_app_id = cluster->kms_app_id;
+    file->kms_registry = cluster->kms_registry;
+    file->kms_generations = cluster->kms_generations;
+    file->signer = signers->at[signers->newest];
+    file->signer_generation = signers->newest;
+    file->derive_generation = signers->newest;
+    for (size_t i = 0; i < file->key_count; i++) {
+        if (!file->keys[i].has_generations) {
+            file->keys[i].has_generations = true;
+            file->keys[i].runs[0].generation = signers->newest;
+        }
+    }
+    return CTL_DONE;
+}
+
+/* ---- init ---- */
+
+static enum ctl_exit keep_derived_keys(const struct ctl_options *o, struct app_file *file) {
+    uint32_t latest = o->generation.number;
+    for (size_t i = 0; i < file->key_count; i++) {
+        const uint32_t own = app_key_generation(&file->keys[i], file->keys[i].newest_version);
+        latest = own > latest ? own : latest;
+    }
+    if (latest > file->signer_generation) {
+        ctl_complain("%s names generation %" PRIu32 ", but the signer is of generation %" PRIu32
+                     ".",
+                     latest == o->generation.number ? "--generation" : "the listing", latest,
+                     file->signer_generation);
+        return CTL_USAGE;
+    }
+    file->derive_generation = o->generation.number;
+    file->derive_kdf = o->kv.kdf == NOVAKMS_KDF_NOVA_V2 ? NOVAKMS__V1__KDF__KDF_NOVA_V2
+                                                        : NOVAKMS__V1__KDF__KDF_NOVA_V1;
+    return CTL_DONE;
+}
+
+static void tell_created(const struct ctl_options *o, const struct ctl_document *doc,
+                         const struct ctl_signers *signers) {
+    printf("Created ");
+    ctl_print_text(stdout, doc->path);
+    if (doc->file.is_bound) {
+        printf(" for application %" PRIu64 ".\n", doc->file.app_id);
+        tell_signer(o, &doc->file, signers);
+    } else {
+        printf(" for development. Before you deploy it, bind it to a cluster:\n  ");
+        ctl_app_put_command(stdout, doc, "pin --cluster FILE --app-id N --measurement 0x...");
+        printf("\n");
+    }
+    if (o->app.from == NULL) {
+        printf("Next: add a key, and commit the file.\n  ");
+        ctl_app_put_command(stdout, doc, "key add NAME --type TYPE");
+    } else {
+        printf("It has the listing's %zu key%s. Disabled versions are retired in it.\n"
+               "Next: review the file, commit it, and start the agent with --app.\n  ",
+               doc->file.key_count, doc->file.key_count == 1 ? "" : "s");
+        ctl_app_put_command(stdout, doc, "show");
+    }
+    printf("\n");
+}
+
+enum ctl_exit ctl_app_init(const struct ctl_options *o) {
+    AUTO(ctl_document_close) struct ctl_document doc = { 0 };
+    struct ctl_signers signers = { 0 };
+    const bool adopts = o->app.from != NULL;
+    const bool binds = adopts || o->cluster.file != NULL || o->app_id != 0 || o->signer != NULL ||
+                       o->where.measurements != NULL;
+    enum ctl_exit code = ctl_document_start(o, &doc);
+    code = code == CTL_DONE && adopts ? ctl_listing_adopt(o, &doc) : code;
+    code = code == CTL_DONE && binds ? bind_file(o, &doc.file, &signers) : code;
+    code = code == CTL_DONE && adopts ? keep_derived_keys(o, &doc.file) : code;
+    code = code == CTL_DONE ? ctl_document_save(&doc) : code;
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (binds) {
+        warn_if_unproved(o);
+    }
+    if (o->json) {
+        return ctl_app_print_json(&doc);
+    }
+    tell_created(o, &doc, &signers);
+    return CTL_DONE;
+}
+
+/* ---- pin ---- */
+
+static enum ctl_exit move_pin(const struct ctl_options *given, struct app_file *file,
+                              struct ctl_signers *signers) {
+    struct ctl_options o = *given;
+    enum ctl_exit code = ctl_app_aim(file, &o);
+    code = code == CTL_DONE ? find_signers(&o, signers) : code;
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (signers->node_count == 0 && signers->newest > file->signer_generation &&
+        wallet_is_zero(&signers->at[file->signer_generation])) {
+        ctl_warn(
+            "warning: no node was asked, so nothing shows that this signer belongs to the file's "
+            "master secret. If it does not, every key changes. --signer 0x..., without a "
+            "number, verifies that before it moves the pin.");
+    } else {
+        code = ctl_signers_match(signers, file);
+    }
+    file->signer = signers->at[signers->newest];
+    file->signer_generation = signers->newest;
+    return code;
+}
+
+enum ctl_exit ctl_app_pin(const struct ctl_options *o) {
+    AUTO(ctl_document_close) struct ctl_document doc = { 0 };
+    struct ctl_signers signers = { 0 };
+    enum ctl_exit code = ctl_document_edit(o, &doc);
+    const bool was_bound = doc.file.is_bound;
+    if (code == CTL_DONE) {
+        code = was_bound ? move_pin(o, &doc.file, &signers) : bind_file(o, &doc.file, &signers);
+    }
+    code = code == CTL_DONE ? ctl_document_save(&doc) : code;
+    if (code != CTL_DONE) {
+        return code;
+    }
+    warn_if_unproved(o);
+    if (o->json) {
+        return ctl_app_print_json(&doc);
+    }
+    if (!was_bound) {
+        printf("Bound the file to the cluster, for application %" PRIu64 ".\n", doc.file.app_id);
+        tell_signer(o, &doc.file, &signers);
+        printf("Keys and addresses there differ from those of a development node.\n"
+               "Next: commit the file, and copy it into the image.\n");
+    } else if (doc.is_changed) {
+        printf("Moved the pin to generation %" PRIu32 " of the master secret. No key or address "
+               "changes.\n",
+               doc.file.signer_generation);
+        tell_signer(o, &doc.file, &signers);
+        printf("Next: commit the file, and deploy it. `novakmsctl app check` lists the keys to "
+               "move.\n");
+    } else {
+        printf("The pin is up to date.\n");
+        tell_signer(o, &doc.file, &signers);
+    }
+    return CTL_DONE;
+}

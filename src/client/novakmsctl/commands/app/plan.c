@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the commands that move the pin and the keys (plan.h). */
+#include "novakmsctl/commands/app/plan.h"
+
+#include <inttypes.h>
+
+#include "base/text.h"
+#include "novakmsctl/commands/app/show.h"
+
+uint32_t ctl_plan_last_old_version(const struct app_key *key, uint32_t newest) {
+    uint32_t last = key->newest_version;
+    for (size_t i = key->run_count; i > 0 && key->runs[i - 1].generation >= newest; i--) {
+        last = key->runs[i - 1].first_version - 1;
+    }
+    return last > key->retired_version ? last : 0;
+}
+
+static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_document *doc) {
+    const struct cli_where *where = &o->where;
+    const char *variable = text_variable("NOVAKMS_RPC_URL");
+    /* The URL may contain an API key, and this output often goes to a public log. */
+    const bool needs_url = where->rpc_url != NULL && !o->cluster.names_rpc_url &&
+                           (variable == NULL || strcmp(variable, where->rpc_url) != 0);
+    if (needs_url) {
+        (void)fputs("# Set RPC_URL to the URL of --rpc-url.\n", out);
+    }
+    ctl_app_put_command(out, doc, "pin%s", needs_url ? " --rpc-url \"$RPC_URL\"" : "");
+    ctl_app_put_option(out, "cluster", o->cluster.file == NULL ? NULL : o->cluster.path);
+    ctl_app_put_option(out, "dev-dir", where->dev_dir);
+    ctl_app_put_option(out, "server", where->server);
+    ctl_app_put_option(out, "registry", where->rpc_url == NULL ? where->registry : NULL);
+    ctl_app_put_option(out, "anchor-dir", o->anchor_dir);
+    ctl_app_put_option(out, "measurement", where->measurements);
+    ctl_app_put_option(out, "attestation-root", where->attestation_root);
+    (void)fputc('\n', out);
+}
+
+enum step { STEP_ROTATE, STEP_ACTIVATE, STEP_RETIRE };
+
+/* Writes the step's command for each key that needs it, after `lead`. Returns true if there is any. */
+static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newest, enum step step,
+                       const char *lead) {
+    bool has_any = false;
+    for (size_t i = 0; i < doc->file.key_count; i++) {
+        const struct app_key *key = &doc->file.keys[i];
+        const uint32_t last = ctl_plan_last_old_version(key, newest);
+        if (last == 0 || (step == STEP_ROTATE && last < key->newest_version) ||
+            (step == STEP_ACTIVATE && last < key->current_version)) {
+            continue;
+        }
+        (void)fputs(has_any ? "" : lead, out);
+        has_any = true;
+        if (step == STEP_RETIRE) {
+            ctl_app_put_command(out, doc, "key retire %s --version %" PRIu32, key->name, last);
+        } else {
+            ctl_app_put_command(out, doc, "key %s %s", step == STEP_ROTATE ? "rotate" : "activate",
+                                key->name);
+        }
+        (void)fputc('\n', out);
+    }
+    return has_any;
+}
+
+void ctl_plan_write(FILE *out, const struct ctl_options *o, const struct ctl_document *doc,
+                    uint32_t newest) {
+    static const char deploy[] = "# Commit the file, and deploy it.\n";
+    const bool moves_pin = doc->file.signer_generation < newest;
+    if (moves_pin) {
+        write_pin(out, o, doc);
+    }
+    if (write_step(out, doc, newest, STEP_ROTATE, "") || moves_pin) {
+        (void)fputs(deploy, out);
+    }
+    if (write_step(out, doc, newest, STEP_ACTIVATE,
+                   "# Once every running image has the new versions (addresses will change):\n")) {
+        (void)fputs(deploy, out);
+    }
+    if (write_step(
+            out, doc, newest, STEP_RETIRE,
+            "# Once every image uses them, all funds are moved and all data is rewrapped:\n")) {
+        (void)fputs(deploy, out);
+    }
+}

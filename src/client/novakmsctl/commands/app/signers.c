@@ -1,0 +1,390 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks the nodes and the chain for the cluster's signers (signers.h). */
+#include "novakmsctl/commands/app/signers.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "novakmsctl/common/command.h"
+#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
+#include "registry/chain_generations.h"
+
+typedef Novakms__V1__GetStatusResponse node_status;
+typedef Novakms__V1__GetRotationResponse rotation_view;
+
+static struct span span_of(ProtobufCBinaryData data) {
+    return (struct span){ data.data, data.len };
+}
+
+/* ---- The cluster ---- */
+
+/* The user's options say so, never a node. */
+static bool is_development(const struct cli_where *where) {
+    struct wallet address;
+    return where->rpc_url == NULL &&
+           (where->dev_dir != NULL ||
+            (where->registry != NULL &&
+             text_read_wallet(text_setting(where->registry), &address).err != E_OK));
+}
+
+enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o) {
+    /* The options borrow these. */
+    static struct ctl_cluster_file cluster;
+    static char registry[WALLET_TEXT_BYTES];
+    struct cli_where *where = &o->where;
+    struct status why = { 0 };
+    if (o->app_id != 0 && o->app_id != file->app_id) {
+        ctl_complain("the file is of application %" PRIu64 ", unlike --app-id. Another application "
+                     "has other keys, and needs its own file.",
+                     file->app_id);
+        return CTL_USAGE;
+    }
+    o->app_id = file->app_id;
+    if (is_development(where)) {
+        where->chain_id =
+            where->chain_id != 0 || where->dev_dir != NULL ? where->chain_id : file->chain_id;
+        return CTL_DONE;
+    }
+    cluster = (struct ctl_cluster_file){ .chain_id = file->chain_id,
+                                         .kms_app_id = file->kms_app_id,
+                                         .app_registry = file->app_registry,
+                                         .kms_registry = file->kms_registry,
+                                         .kms_generations = file->kms_generations };
+    const struct ctl_cluster_file *given = o->cluster.file;
+    const bool can_rotate = !wallet_is_zero(&file->kms_generations);
+    const char *entry =
+        ctl_cluster_file_mismatch(given, wallet_span(&file->kms_registry),
+                                  can_rotate ? wallet_span(&file->kms_generations) : SPAN_EMPTY);
+    const bool is_same = ctl_cluster_file_compare(&cluster, where, &why).err == E_OK;
+    if (given != NULL && (entry != NULL || !is_same)) {
+        ctl_complain("the application file and the cluster file name different clusters. Another "
+                     "cluster has other keys, and needs its own application file.");
+        return CTL_USAGE;
+    }
+    if (!is_same) {
+        ctl_complain("the application file names %s.", why.text);
+        return CTL_USAGE;
+    }
+    if (given == NULL) {
+        const struct ctl_cluster own = ctl_cluster_of_options(o);
+        o->cluster.names_cluster = own.kms_app_id == 0 || own.chain_id != file->chain_id;
+    } else if (!can_rotate) { /* A cluster can get the contract later. */
+        cluster.kms_generations = given->kms_generations;
+    }
+    o->cluster.file = &cluster;
+    where->chain_id = file->chain_id;
+    where->kms_app_id = file->kms_app_id;
+    where->registry = wallet_format(&file->app_registry, registry);
+    return CTL_DONE;
+}
+
+/* ---- The nodes ---- */
+
+static bool has_secret(const struct ctl_node *node) {
+    const node_status *status = ctl_node_status(node);
+    return status != NULL && status->master_secret_hash.len == CHAIN_HASH_BYTES &&
+           !span_is_zero(span_of(status->master_secret_hash));
+}
+
+/* Returns a node with a master secret, if possible one that serves; or NULL. */
+static const struct ctl_node *find_lead(const struct ctl_nodes *nodes) {
+    const struct ctl_node *lead = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (has_secret(node) && (lead == NULL || !ctl_node_status(lead)->serving)) {
+            lead = node;
+        }
+    }
+    return lead;
+}
+
+/* Returns false if the node reports no signer, or a malformed one. */
+static bool read_signers(const node_status *status, struct ctl_signers *out) {
+    *out = (struct ctl_signers){ 0 };
+    if (status->statement_signer.len != WALLET_BYTES) {
+        return false;
+    }
+    memcpy(out->at[0].bytes, status->statement_signer.data, WALLET_BYTES);
+    for (size_t i = 0; i < status->n_statement_signers; i++) {
+        const Novakms__V1__StatementSigner *signer = status->statement_signers[i];
+        if (signer->generation > GENERATION_MAX || signer->address.len != WALLET_BYTES) {
+            return false;
+        }
+        memcpy(out->at[signer->generation].bytes, signer->address.data, WALLET_BYTES);
+        out->newest = signer->generation > out->newest ? signer->generation : out->newest;
+    }
+    return !wallet_is_zero(&out->at[out->newest]);
+}
+
+static enum ctl_exit compare_node(const struct ctl_node *node, const struct ctl_node *lead,
+                                  const struct ctl_signers *signers) {
+    struct ctl_signers own;
+    if (!read_signers(ctl_node_status(node), &own)) {
+        ctl_complain("%s reports no signer; upgrade it to a release after 0.3.0.", node->server);
+        return CTL_OTHER;
+    }
+    bool is_same = span_equal(span_of(ctl_node_status(node)->master_secret_hash),
+                              span_of(ctl_node_status(lead)->master_secret_hash));
+    for (uint32_t i = 0; i <= own.newest && i <= signers->newest; i++) {
+        is_same = is_same && wallet_equal(&own.at[i], &signers->at[i]);
+    }
+    if (!is_same) {
+        ctl_complain("%s and %s report different signers or master secrets. Tell the cluster's "
+                     "operator, who can run `novakmsctl doctor`.",
+                     node->server, lead->server);
+        return CTL_PERMISSION;
+    }
+    if (own.newest != signers->newest) {
+        ctl_complain("%s and %s use different generations of the master secret. Try again when the "
+                     "rotation is complete.",
+                     node->server, lead->server);
+        return CTL_UNAVAILABLE;
+    }
+    return CTL_DONE;
+}
+
+/* Only applications may call ProveSigner, so a node that has the method refuses with another code. */
+static bool is_too_old(struct ctl_nodes *nodes, struct ctl_node *node) {
+    const Novakms__V1__ProveSignerRequest request = NOVAKMS__V1__PROVE_SIGNER_REQUEST__INIT;
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    ctl_node_call(nodes, node, "ProveSigner", &request.base, &answer);
+    return answer.code == NOVAKMS_UNIMPLEMENTED;
+}
+
+/* A node that is out of service may be behind, so it counts only if no node serves. */
+static enum ctl_exit compare_nodes(struct ctl_nodes *nodes, const struct ctl_node *lead,
+                                   struct ctl_signers *out) {
+    if (!read_signers(ctl_node_status(lead), out)) {
+        return compare_node(lead, lead, out);
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        if (!has_secret(node) ||
+            (ctl_node_status(lead)->serving && !ctl_node_status(node)->serving)) {
+            continue;
+        }
+        const enum ctl_exit code = compare_node(node, lead, out);
+        if (code != CTL_DONE) {
+            return code;
+        }
+        out->node_count++;
+        if (is_too_old(nodes, node)) {
+            out->old_count++;
+            ctl_warn("warning: %s is too old to prove the signer, so the application will not use "
+                     "it. It needs a release after 0.3.0.",
+                     node->server);
+        }
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit explain_no_lead(const struct ctl_nodes *nodes) {
+    const struct ctl_node *failed = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_node_status(&nodes->at[i]) != NULL) {
+            ctl_complain("no node that responds has a master secret; see `novakmsctl status`.");
+            return CTL_UNAVAILABLE;
+        }
+        failed = &nodes->at[i];
+    }
+    if (failed == NULL) {
+        ctl_complain("the registry lists no node of this cluster.");
+        return CTL_UNAVAILABLE;
+    }
+    return ctl_answer_report(&failed->status);
+}
+
+/* ---- The chain ---- */
+
+struct on_chain {
+    struct chain_cluster cluster;
+    struct chain_generations generations;
+};
+
+static RC read_chain(const struct ctl_options *o, const struct wallet *generations,
+                     struct on_chain *out, struct status *why) {
+    const struct ctl_cluster_file *file = o->cluster.file;
+    const struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
+                                            .chain_id = file->chain_id,
+                                            .nova_app_registry = file->app_registry,
+                                            .kms_registry = file->kms_registry,
+                                            .kms_generations = *generations,
+                                            .kms_app_id = file->kms_app_id,
+                                            .confirmation_count = 1, /* All entries count here. */
+                                            .timeout_ms = o->where.timeout_ms };
+    AUTO(chain_close) struct chain *chain = NULL;
+    TRY(chain_init(&chain, &cfg, why));
+    TRY(chain_read_cluster(chain, &out->cluster, why));
+    return wallet_is_zero(generations) ? OK : chain_read_generations(chain, &out->generations, why);
+}
+
+/* Returns true if the node uses the secret of this entry. Accepts NULL for the response. */
+static bool uses(const rotation_view *view, const struct generation_entry *entry) {
+    for (size_t i = 0; view != NULL && i < view->n_held; i++) {
+        const Novakms__V1__GenerationEntry *own = view->held[i]->entry;
+        if (view->held[i]->is_used && own->generation == entry->number &&
+            generation_hash_equal(own->hash.data, entry->hash)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_skipped(const rotation_view *view, uint32_t number) {
+    for (size_t i = 0; view != NULL && i < view->n_skipped; i++) {
+        if (view->skipped[i] == number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the newest entry that descends from the master secret and is not among the skips of `view`, or 0. */
+static uint32_t find_newest(const struct on_chain *chain, const rotation_view *view) {
+    const struct generation_list *list = &chain->generations.latest;
+    bool descends[GENERATION_MAX] = { false };
+    uint32_t newest = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct generation_entry *entry = &list->at[i];
+        descends[i] = generation_hash_equal(entry->parent_hash, chain->cluster.secret_hash);
+        for (size_t k = 0; k < i; k++) {
+            descends[i] = descends[i] || (descends[k] && generation_hash_equal(entry->parent_hash,
+                                                                               list->at[k].hash));
+        }
+        newest = descends[i] && !has_skipped(view, entry->number) ? entry->number : newest;
+    }
+    return newest;
+}
+
+static enum ctl_exit compare_generations(const struct ctl_options *o, const struct on_chain *chain,
+                                         const rotation_view *view, uint32_t used) {
+    const struct generation_list *list = &chain->generations.latest;
+    if (used > list->count || (used > 0 && !uses(view, &list->at[used - 1]))) {
+        ctl_complain("the nodes use a generation %" PRIu32 " of the master secret that is not on "
+                     "chain. Tell the cluster's operator, who can run `novakmsctl doctor`.",
+                     used);
+        return CTL_PERMISSION;
+    }
+    /* A node that knows only a retired secret could claim that its successor was skipped. */
+    const uint32_t newest = find_newest(chain, ctl_trust_is_chosen(o->trust) ? view : NULL);
+    if (newest <= used) {
+        return CTL_DONE;
+    }
+    ctl_complain("the chain has generation %" PRIu32
+                 " of the master secret, but the nodes use %" PRIu32 ". %s.",
+                 newest, used,
+                 has_skipped(view, newest)
+                     ? "They say that the owner has skipped it; add --measurement to believe them"
+                     : "Try again when the rotation is complete");
+    return CTL_UNAVAILABLE;
+}
+
+static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl_node *lead,
+                                   uint32_t used) {
+    static struct on_chain chain;
+    const struct ctl_cluster_file *file = o->cluster.file;
+    const node_status *status = ctl_node_status(lead);
+    const rotation_view *view = ctl_node_rotation(lead);
+    struct wallet generations = file->kms_generations;
+    struct status why = { 0 };
+    const char *entry =
+        ctl_cluster_file_mismatch(file, view == NULL ? SPAN_EMPTY : span_of(view->kms_registry),
+                                  span_of(status->generations_contract));
+    if (entry != NULL) {
+        ctl_complain(
+            "%s names another contract than the file's %s. Check the file against your own "
+            "records.",
+            lead->server, entry);
+        return CTL_PERMISSION;
+    }
+    if (status->generations_contract.len ==
+        WALLET_BYTES) { /* The file may be older than the contract. */
+        memcpy(generations.bytes, status->generations_contract.data, WALLET_BYTES);
+    }
+    const struct rc rc = read_chain(o, &generations, &chain, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain("the cluster's contracts could not be read: %s.", why.text);
+        return CTL_UNAVAILABLE;
+    }
+    if (!chain.cluster.is_same_app ||
+        !wallet_equal(&chain.cluster.app_registry, &file->app_registry)) {
+        ctl_complain("the file's kms_registry belongs to another cluster than its app_registry and "
+                     "kms_app_id. Check the file against your own records.");
+        return CTL_PERMISSION;
+    }
+    if (!span_equal(span_of(status->master_secret_hash),
+                    (struct span){ chain.cluster.secret_hash, CHAIN_HASH_BYTES })) {
+        ctl_complain("the nodes' master secret is not the one that KMSRegistry names. Tell the "
+                     "cluster's operator, who can run `novakmsctl doctor`.");
+        return CTL_PERMISSION;
+    }
+    return compare_generations(o, &chain, view, used);
+}
+
+/* ---- Both ---- */
+
+static enum ctl_exit survey(const struct ctl_options *o, struct ctl_nodes *nodes,
+                            struct ctl_signers *out) {
+    enum ctl_exit code = ctl_nodes_open(nodes, o);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    ctl_nodes_ask(o, nodes);
+    ctl_nodes_ask_rotation(nodes);
+    const struct ctl_node *lead = find_lead(nodes);
+    if (lead == NULL) {
+        return explain_no_lead(nodes);
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_node_status(&nodes->at[i]) == NULL) {
+            ctl_warn("warning: %s is ignored: %s.", nodes->at[i].server, nodes->at[i].status.text);
+        }
+    }
+    code = compare_nodes(nodes, lead, out);
+    out->is_on_chain = !is_development(&o->where);
+    return code == CTL_DONE && out->is_on_chain ? compare_chain(o, lead, out->newest) : code;
+}
+
+enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out) {
+    if (o->where.rpc_url == NULL && !is_development(&o->where)) {
+        ctl_complain("%s needs to read the chain: --rpc-url URL, or --cluster FILE.",
+                     o->command->name);
+        return CTL_USAGE;
+    }
+    enum ctl_exit code = ctl_trust_decide(o);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (ctl_trust_is_chosen(o->trust) && o->where.attestation_root != NULL) {
+        ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
+    }
+    struct ctl_nodes nodes = { 0 };
+    code = survey(o, &nodes, out);
+    if (code != CTL_DONE && ctl_nodes_are_late(&nodes)) {
+        _exit((int)ctl_finish(code)); /* Closing may wait for a name lookup. */
+    }
+    ctl_nodes_close(&nodes);
+    return code;
+}
+
+enum ctl_exit ctl_signers_match(const struct ctl_signers *signers, const struct app_file *file) {
+    if (file->signer_generation > signers->newest) {
+        ctl_complain("the file pins generation %" PRIu32 ", and a pin never moves back to %" PRIu32
+                     ". Check the signer and the cluster with its operator.",
+                     file->signer_generation, signers->newest);
+        return CTL_PERMISSION;
+    }
+    if (!wallet_equal(&signers->at[file->signer_generation], &file->signer)) {
+        ctl_complain("the cluster's signer of generation %" PRIu32 " is not the file's: it has "
+                     "another master secret, so every key and address would change. Keep the file, "
+                     "and ask the operator to recover the former secret. To give up the old keys "
+                     "instead, move the file away and run `novakmsctl app init --new`.",
+                     file->signer_generation);
+        return CTL_PERMISSION;
+    }
+    return CTL_DONE;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Learns a cluster's statement signers from its nodes, and compares the nodes with each other and with the chain.
+ * Functions that return an exit code have printed any error. One thread. */
+#pragma once
+
+#include "libnovakms/app_file.h"
+#include "novakmsctl/common/options.h"
+
+struct ctl_signers {
+    struct wallet at[GENERATION_MAX + 1]; /* By generation. Zero: not known, or not in use. */
+    uint32_t newest;
+    size_t node_count; /* The nodes that report them. */
+    size_t old_count;  /* Those of them that cannot prove a signer to an application. */
+    bool is_on_chain;  /* False for development nodes, which have no chain. */
+};
+
+/* Makes *o name the cluster of a bound file, and refuses options that name another. Call it once. */
+enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o);
+/* Decides the trust policy, and asks the nodes that satisfy it. *o must have passed ctl_app_aim. Fails unless
+ * the nodes agree, and have the chain's master secret and its newest generation. */
+enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out);
+/* Fails unless the file's signer is among the signers. Otherwise the file's keys would be other keys. */
+enum ctl_exit ctl_signers_match(const struct ctl_signers *signers, const struct app_file *file);

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands for an application file: their options, help and examples. */
+#include "crypto/named_key_id.h"
+#include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/document.h"
+#include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/shared_options.h"
+
+static bool parse_current(const char *text, void *field) {
+    return ctl_append_text(text, field, CTL_APP_CURRENT_COUNT_MAX);
+}
+
+static const struct cli_option options[] = {
+    { "app", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.path), "a file",
+      "The application file. Default " CTL_APP_DEFAULT_PATH "." },
+    { "new", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_new), "",
+      "The application has no keys in the cluster yet." },
+    { "from", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.from), "a file",
+      "Keep the existing keys in this listing, from key list --listing or novakms-agent "
+      "--list-keys." },
+    { "current", "NAME=VERSION", NULL, 0, parse_current, CTL_FIELD(app.current),
+      "NAME=VERSION or a comma-separated list, and be given at most 32 times",
+      "With --from: the version of a key that the application uses. Repeatable." },
+    { "per-user", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_per_user), "",
+      "Give each user their own key, and refuse calls that name no user." },
+};
+
+static const char *check_init(const struct ctl_options *o) {
+    if (o->app.is_new == (o->app.from != NULL)) {
+        return "app init needs either --new, for an application without keys, or --from FILE with "
+               "the output of `novakmsctl key list --listing`.";
+    }
+    if (o->app.is_new) {
+        const bool is_adopting = o->generation.is_given || o->app.current[0] != NULL ||
+                                 (o->kv.has_kdf && o->kv.kdf == NOVAKMS_KDF_NOVA_V1);
+        return is_adopting
+                   ? "--generation, --current, and nova-v1 in --kdf or NOVAKMS_KDF describe "
+                     "an existing application, which needs --from."
+                   : NULL;
+    }
+    if (o->cluster.file == NULL || o->app_id == 0) {
+        return "--from needs --cluster FILE and --app-id N.";
+    }
+    if (!o->kv.has_kdf || !o->generation.is_given) {
+        return "--from needs --kdf and --generation: what the existing program's derive calls use, "
+               "so that its derived keys stay the same. Calls that name neither use --kdf nova-v1 "
+               "--generation 0, unless their client or agent sets a default.";
+    }
+    return NULL;
+}
+
+static const char *check_name(const struct ctl_options *o) {
+    return named_key_is_name(span_str(o->operands[0]))
+               ? NULL
+               : "a key's name must have " NAMED_KEY_NAME_RULE ".";
+}
+
+static const char *check_add(const struct ctl_options *o) {
+    if (o->keys.key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
+        return "app key add needs --type " NAMED_KEY_TYPE_NAMES ".";
+    }
+    if (o->keys.is_public && named_key_public_len((enum named_key_type)o->keys.key_type) == 0) {
+        return "a key of this type has no public key; leave out --public.";
+    }
+    return check_name(o);
+}
+
+static const char *check_retire(const struct ctl_options *o) {
+    return o->keys.key_version == 0
+               ? "app key retire needs --version N, the newest version to retire."
+               : check_name(o);
+}
+
+/* clang-format off */
+#define BINDING_USES \
+    { .name = "app" }, { .name = "app-id", .help = "The application's id in NovaAppRegistry." }, \
+    { .name = "signer", .help = "The cluster's newest signer, from a source that you trust. As " \
+                                "GENERATION=0x... it needs no node." }
+/* clang-format on */
+
+static const struct ctl_option_use init_options[] = {
+    { .name = "new" },
+    BINDING_USES,
+    { .name = "from" },
+    { .name = "kdf", .help = "With --from: the function that the program's derive calls use." },
+    { .name = "generation", .help = "With --from: the generation that its derive calls use." },
+    { .name = "current", .combines = true },
+    { 0 },
+};
+
+static const struct ctl_option_use pin_options[] = { BINDING_USES, { 0 } };
+static const struct ctl_option_use file_options[] = { { .name = "app" }, { 0 } };
+
+static const struct ctl_option_use check_options[] = {
+    { .name = "app" }, { .name = "permission" }, CTL_SIGNING_USES, { .name = "issued" }, { 0 },
+};
+
+static const struct ctl_option_use add_options[] = {
+    { .name = "type", .choices = "xaes-256-gcm secp256k1 ed25519 p256 age" },
+    { .name = "per-user" },
+    { .name = "public" },
+    { .name = "app" },
+    { 0 },
+};
+
+static const struct ctl_option_use activate_options[] = {
+    { .name = "version" },
+    { .name = "app" },
+    { 0 },
+};
+
+static const struct ctl_option_use retire_options[] = {
+    { .name = "version", .help = "The newest version to retire." },
+    { .name = "app" },
+    { 0 },
+};
+
+static const struct ctl_command commands[] = {
+    {
+        .name = "app init",
+        .operands = "(--new | --from FILE)",
+        .roles = CTL_ROLE_OWNER,
+        .help = "Create an application file, which names the application's cluster and keys.",
+        .details = "Without a cluster, the file is for development until app pin binds it.",
+        .example =
+            "app init --new --cluster kms.cluster --app-id 1001 --measurement \"$MEASUREMENT\"",
+        .options = init_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .check = check_init,
+        .run = ctl_app_init,
+    },
+    {
+        .name = "app pin",
+        .operands = "",
+        .roles = CTL_ROLE_OWNER,
+        .help = "Bind the file to a cluster, or pin that cluster's newest signer.",
+        .example = "app pin --cluster kms.cluster --app-id 1001 --measurement \"$MEASUREMENT\"",
+        .options = pin_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .run = ctl_app_pin,
+    },
+    {
+        .name = "app show",
+        .operands = "",
+        .roles = CTL_ROLE_OWNER,
+        .help = "Show the file's cluster and keys.",
+        .example = "app show --json",
+        .options = file_options,
+        .run = ctl_app_show,
+    },
+    {
+        .name = "app check",
+        .operands = "",
+        .roles = CTL_ROLE_OWNER,
+        .help = "Compare the file with the cluster, and say what to do. For CI.",
+        .details =
+            "With the owner's or a delegate's signature, it also compares the keys' records.",
+        .example = "app check --rpc-url \"$RPC_URL\"",
+        .options = check_options,
+        .option_sets = CTL_CALLER_OPTIONS,
+        .run = ctl_app_check,
+    },
+};
+
+static const struct ctl_command key_commands[] = {
+    {
+        .name = "app key add",
+        .operands = "NAME --type TYPE",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OWNER,
+        .help = "Add a key to the file. The agent creates it.",
+        .example = "app key add users --type secp256k1 --per-user",
+        .options = add_options,
+        .check = check_add,
+        .is_about_named_key = true,
+        .run = ctl_app_key_add,
+    },
+    {
+        .name = "app key rotate",
+        .operands = "NAME",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OWNER,
+        .help = "Add a version of a key to the file. It is not current yet.",
+        .example = "app key rotate cards",
+        .options = file_options,
+        .check = check_name,
+        .is_about_named_key = true,
+        .run = ctl_app_key_rotate,
+    },
+    {
+        .name = "app key activate",
+        .operands = "NAME",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OWNER,
+        .help = "Make a version current, once every running image has it.",
+        .example = "app key activate cards",
+        .options = activate_options,
+        .check = check_name,
+        .is_about_named_key = true,
+        .run = ctl_app_key_activate,
+    },
+    {
+        .name = "app key retire",
+        .operands = "NAME --version N",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OWNER,
+        .help = "Stop the application from using version N and all older ones.",
+        .example = "app key retire cards --version 1",
+        .options = retire_options,
+        .check = check_retire,
+        .is_about_named_key = true,
+        .run = ctl_app_key_retire,
+    },
+};
+
+const struct ctl_group ctl_app_group = {
+    .commands = commands,
+    .command_count = sizeof(commands) / sizeof(commands[0]),
+    .options = options,
+    .option_count = sizeof(options) / sizeof(options[0]),
+    .start = "app ",
+    .help = "Commands for the application file, which you commit and pass to novakms-agent --app.",
+};
+
+const struct ctl_group ctl_app_key_group = {
+    .commands = key_commands,
+    .command_count = sizeof(key_commands) / sizeof(key_commands[0]),
+    .start = "app key ",
+    .help = "Commands for the keys in the application file. They call no node.",
+};
