@@ -183,7 +183,7 @@ def test_records_are_listed_and_compared(make_node: Any) -> None:
     ctl(f"{ADOPT} --kdf nova-v2 --generation 0")
     for command in "check", "pin":
         assert "another master secret" in ctl(f"app {command} {node}", PERMISSION)
-    signer = re.findall(r"signers.*\n.*(0x\w{40})", ctl(f"status {node}"))[0]
+    signer = json.loads(ctl(f"status --json {node}"))["statement_signers"]["1"]
     FILE.write_text(FILE.read_text().replace(C, signer))
     ctl("app key add later --type age")
     assert "2 of the file's 3 keys" in ctl(f"app check {node}")

@@ -4,13 +4,14 @@ program's own table, so a new command fails here until it has a row in USES."""
 import importlib
 import json
 import shlex
+import struct
 import subprocess
 
 import pytest
 
 from approvals import Intruder, connect
 from devnet_chain import KMS_APP_ID
-from harness import CallError, eventually, node_pb, program
+from harness import UNIMPLEMENTED, CallError, eventually, frame_pb, node_pb, program
 from test_approval import recovery_pb
 from users import User, small_world
 
@@ -79,14 +80,21 @@ class FalseNode(Intruder):
     conduct = "omits"
     received: frozenset[str] = frozenset()
 
+    def _answer(self, tls, header, payload):
+        if self.conduct == "is old" and "ProveSigner" in str(header.request.method):
+            out = frame_pb.FrameHeader()
+            out.response.call_id, out.response.status = header.request.call_id, UNIMPLEMENTED
+            head = out.SerializeToString()
+            tls.sendall(struct.pack(">IH", 2 + len(head), len(head)) + head)
+        else:
+            super()._answer(tls, header, payload)
+
     def _call(self, method, payload):
         name = method.rsplit("/", 1)[1]
         with self.lock:
             self.received |= {name}
         if name == "GetAttestation" and self.conduct != "relays":
             return None if self.conduct == "omits" else super()._call(method, payload)
-        if name == "ProveSigner" and self.conduct == "is old":
-            return None
         try:
             with connect(self.cluster, 1) as conn:
                 response = conn.call_raw(method.removeprefix("novakms.v1."), payload)
