@@ -70,7 +70,7 @@ def test_a_new_application_never_reads_of_generations() -> None:
 
 @pytest.mark.parametrize("words", [
     "", "--new --from listing", "--new --kdf nova-v1", "--new --generation 0", "--new --app-id 1",
-    "--new --cluster kms.cluster", f"--new --signer 0={C}", f"--new --measurement {'12' * 32}",
+    "--new --cluster kms.cluster", f"--new --signer 0={C}",
     *(f"--new {BIND} --signer {signer}" for signer in (
         "0x12", f"129={C}", f"0={A},0={B}", ",", "0=0x" + "0" * 40))])
 def test_init_refuses(words: str) -> None:
@@ -214,7 +214,8 @@ def rotate_master_secret(user: User, world: Any, owner: str) -> str:
     for number in 1, 2:
         User(world, user.home / f"custodian-{number}", number).fetch()
     entry = eventually("it is ready", reaches("ready", 0), every_s=0.2)["transaction"]["entry"]
-    world.cluster.net.append_generation(1, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
+    world.cluster.net.append_generation(1, entry["hash"], entry["parent_hash"],
+                                        entry["encrypted_parent"])
     eventually("the node uses it", reaches("idle", 1), every_s=0.2)
     return str(entry["hash"])
 
@@ -244,7 +245,7 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         assert net.state["rpc_url"] not in ctl(f"app check {rpc}", OTHER)
         check = f"app check --cluster kms.cluster {measured}"
         text = ctl(check, OTHER)
-        assert "Derived keys stay in generation 0" in text
+        assert "Derived keys stay in generation 0" in text and measured in text
         steps = re.findall("(?m)^  (?:novakmsctl (.*)|# Commit.*)", text)
         assert [" ".join(step.split()[1:3]) or "deploy" for step in steps] == [
             "pin --cluster", *["key rotate"] * 2, "deploy", *["key activate"] * 2, "deploy",

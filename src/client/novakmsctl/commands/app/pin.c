@@ -168,8 +168,7 @@ enum ctl_exit ctl_app_init(const struct ctl_options *o) {
     AUTO(ctl_document_close) struct ctl_document doc = { 0 };
     struct ctl_signers signers = { 0 };
     const bool adopts = o->app.from != NULL;
-    const bool binds = adopts || o->cluster.file != NULL || o->app_id != 0 || o->signer != NULL ||
-                       o->where.measurements != NULL;
+    const bool binds = adopts || o->cluster.file != NULL || o->app_id != 0 || o->signer != NULL;
     enum ctl_exit code = ctl_document_start(o, &doc);
     code = code == CTL_DONE && adopts ? ctl_listing_adopt(o, &doc) : code;
     code = code == CTL_DONE && binds ? bind_file(o, &doc.file, &signers) : code;

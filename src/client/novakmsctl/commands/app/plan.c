@@ -4,8 +4,11 @@
 
 #include <inttypes.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/commands/app/show.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
 
 uint32_t ctl_plan_last_old_version(const struct app_key *key, uint32_t newest) {
     uint32_t last = key->newest_version;
@@ -30,7 +33,12 @@ static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_d
     ctl_app_put_option(out, "server", where->server);
     ctl_app_put_option(out, "registry", where->rpc_url == NULL ? where->registry : NULL);
     ctl_app_put_option(out, "anchor-dir", o->anchor_dir);
-    ctl_app_put_option(out, "measurement", where->measurements);
+    for (size_t i = 0; o->trust->source == CTL_TRUST_OPTION && i < o->trust->accepted.count; i++) {
+        char text[2 + HEX_TEXT_BYTES(ATTESTATION_MEASUREMENT_BYTES)];
+        const struct span measurement = { o->trust->accepted.at[i], ATTESTATION_MEASUREMENT_BYTES };
+        (void)fprintf(out, "%s%s", i == 0 ? " --measurement " : ",",
+                      ctl_hex_text(measurement, text));
+    }
     ctl_app_put_option(out, "attestation-root", where->attestation_root);
     (void)fputc('\n', out);
 }
