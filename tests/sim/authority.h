@@ -45,8 +45,6 @@ struct authority_secret {
     /* The rest describes the cluster of a root. */
     bool was_confirmed;              /* A genuine node has held it while the chain named it. */
     struct authority_secret *latest; /* The last generation that the operators have appended. */
-    uint32_t bypassed;               /* The unlisted voters without which a minority could write. */
-    bool is_split;                   /* One of them still runs, and is listed again. */
     struct authority_promise {
         const struct authority_secret *secret; /* NULL: nothing was acknowledged. */
         uint64_t lineage;
@@ -108,7 +106,6 @@ struct authority_node {
     const struct authority_secret *recovered;               /* From shares, and not yet in use. */
     uint32_t members;                                       /* At the last read. */
     uint64_t members_at_ms;
-    uint64_t listed_at_ms[AUTHORITY_INSTANCE_COUNT_MAX]; /* The last read that listed each. */
     uint64_t proof_moment;         /* Of the last review, which has chosen the candidate. */
     uint32_t proof_decision_count; /* In the world, at that moment. */
     const struct authority_node *candidate;

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "authority.h"
-#include "voters/incarnations.h"
 
 /* Returns a bit for each instance in the node's voter set. */
 static uint32_t voter_mask(const struct authority_node *n) {
@@ -93,61 +92,8 @@ static void check_node(struct authority_node *n) {
     }
 }
 
-/* Returns the instances that the node's reads of the registry have lacked for long enough to count as gone. */
-static uint32_t long_unlisted(struct authority_node *n) {
-    uint32_t mask = 0;
-    for (uint32_t i = 0; i < n->world->node_count; i++) {
-        if (i == n->idx || (n->members >> i & 1U) != 0) {
-            n->listed_at_ms[i] = n->members_at_ms;
-        } else if (n->world->now_ms - n->listed_at_ms[i] >= AUTHORITY_LEAVE_MS) {
-            mask |= 1U << i;
-        }
-    }
-    return mask;
-}
-
-/* Returns the unlisted voters if, only because of them, the node has a write quorum that is no majority of the
- * whole set. That records no loss, and a read quorum can miss such a write once they are listed again. */
-static uint32_t bypassed_voters(struct authority_node *n) {
-    const uint32_t unlisted = voter_mask(n) & long_unlisted(n);
-    if (unlisted == 0) {
-        return 0;
-    }
-    struct voter_set set;
-    uint32_t gone_count = 0;
-    uint32_t reached_count = 0;
-    authority_voters(n, &set);
-    for (uint32_t i = 0; i < set.count; i++) {
-        const struct authority_node *voter = &n->world->nodes[set.voters[i].wallet.bytes[1] - 1];
-        const bool has_ended = voter->store != NULL &&
-                               !id_equal(store_writer(voter->store), set.voters[i].incarnation);
-        if (has_ended || (unlisted >> voter->idx & 1U) != 0) {
-            gone_count++;
-        } else if (voter == n || (authority_reaches(n, voter) && authority_reaches(voter, n))) {
-            reached_count++;
-        }
-    }
-    const bool is_quorum =
-        2 * gone_count <= set.count && 2 * reached_count > set.count - gone_count;
-    return is_quorum && 2 * reached_count <= set.count ? unlisted : 0;
-}
-
-static void note_relisted(struct authority_node *n, uint32_t listed, uint32_t running) {
-    n->root->bypassed |= bypassed_voters(n);
-    n->root->is_split = n->root->is_split || (n->root->bypassed & listed & running) != 0;
-}
-
 void authority_check(struct authority_world *w) {
-    uint32_t listed = 0;
-    uint32_t running = 0;
     for (uint32_t i = 0; i < w->node_count; i++) {
-        listed |= w->nodes[i].is_listed ? 1U << i : 0;
-        running |= w->nodes[i].is_up ? 1U << i : 0;
-    }
-    for (uint32_t i = 0; i < w->node_count; i++) {
-        if (w->nodes[i].root != NULL) {
-            note_relisted(&w->nodes[i], listed, running);
-        }
         if (w->nodes[i].root != NULL && w->requires_approval) {
             check_node(&w->nodes[i]);
         }
@@ -162,7 +108,7 @@ void authority_check_first(const struct authority_node *n, const struct authorit
 
 /* ---- Approvals ---- */
 
-enum approval { APPROVAL_NONE, APPROVAL_SPLIT, APPROVAL_FORKED, APPROVAL_VALID };
+enum approval { APPROVAL_NONE, APPROVAL_FORKED, APPROVAL_VALID };
 
 /* Judges one approval by the withdrawals that were acknowledged after it, and before decision `end`. */
 static enum approval judge(const struct authority_world *w, uint32_t idx, uint32_t end,
@@ -179,7 +125,7 @@ static enum approval judge(const struct authority_world *w, uint32_t idx, uint32
             continue;
         }
         if (d->lineage == lineage) {
-            return d->root->is_split ? APPROVAL_SPLIT : APPROVAL_NONE;
+            return APPROVAL_NONE;
         }
         verdict = APPROVAL_FORKED;
     }
@@ -215,8 +161,6 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
         authority_note(n, TALLY_AUTHORITY_APPROVAL_USED, member->idx);
     } else if (is_threshold(forked)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_WITHDRAWAL, member->idx);
-    } else if (is_threshold(forked | custodians[APPROVAL_SPLIT])) {
-        authority_note(n, TALLY_AUTHORITY_LIMIT_RELISTED, member->idx);
     } else {
         authority_fail(n, s == NULL ? "has admitted code that is not approved"
                                     : "has given a secret to code that is not approved");
@@ -236,8 +180,6 @@ static void check_limit(const struct authority_node *n, const struct authority_p
         promise->secret->entry.number > r->chain.count && n->world->now_ms < r->fresh_until_ms;
     if (promise->lineage != authority_lineage(n) && (is_in_old_fork || is_overtaken)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_KEY, 0);
-    } else if (n->root->is_split) {
-        authority_note(n, TALLY_AUTHORITY_LIMIT_RELISTED, 0);
     } else {
         authority_fail(n, what);
     }

@@ -231,7 +231,6 @@
     X(AUTHORITY_CIPHERTEXT_FORGED, "attack: ciphertext forged", 200)                     \
     X(AUTHORITY_LIMIT_WITHDRAWAL, "limit: withdrawal only in another lineage", 0)        \
     X(AUTHORITY_LIMIT_KEY, "limit: key changed only in another lineage", 0)              \
-    X(AUTHORITY_LIMIT_RELISTED, "limit: relisted voter missed a minority's write", 0)    \
     X(AUTHORITY_LIMIT_MEMBER, "limit: member without the newest generation deceived", 0) \
     X(AUTHORITY_HEALING, "end: the attacker stopped", 1000)                              \
     X(AUTHORITY_HEALED, "end: service restored", 1000)

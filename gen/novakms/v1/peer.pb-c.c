@@ -967,7 +967,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   (ProtobufCMessageInit) novakms__v1__peer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[10] =
+static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[11] =
 {
   {
     "number",
@@ -1089,6 +1089,18 @@ static const ProtobufCFieldDescriptor novakms__v1__council__field_descriptors[10
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "return_phase",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Council, return_phase),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__council__field_indices_by_name[] = {
   5,   /* field[5] = accepted */
@@ -1099,13 +1111,14 @@ static const unsigned novakms__v1__council__field_indices_by_name[] = {
   0,   /* field[0] = number */
   4,   /* field[4] = promised */
   3,   /* field[3] = pulled */
+  10,   /* field[10] = return_phase */
   1,   /* field[1] = seats */
   8,   /* field[8] = wanted */
 };
 static const ProtobufCIntRange novakms__v1__council__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor novakms__v1__council__descriptor =
 {
@@ -1115,7 +1128,7 @@ const ProtobufCMessageDescriptor novakms__v1__council__descriptor =
   "Novakms__V1__Council",
   "novakms.v1",
   sizeof(Novakms__V1__Council),
-  10,
+  11,
   novakms__v1__council__field_descriptors,
   novakms__v1__council__field_indices_by_name,
   1,  novakms__v1__council__number_ranges,

@@ -196,10 +196,15 @@ struct  Novakms__V1__Council
    * Approvals count only in their lineage. Of two values for the same set, the greater counts.
    */
   uint64_t lineage;
+  /*
+   * Odd while the sender is returning: others may have counted it as gone, and it may lack their
+   * writes (rule C6). It only grows within an incarnation, so the greatest value is the latest.
+   */
+  uint64_t return_phase;
 };
 #define NOVAKMS__V1__COUNCIL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__council__descriptor) \
-    , 0, {0,NULL}, {0,NULL}, 0, 0, 0, {0,NULL}, 0, {0,NULL}, 0 }
+    , 0, {0,NULL}, {0,NULL}, 0, 0, 0, {0,NULL}, 0, {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__KnownEntry

@@ -57,6 +57,22 @@ bool absence_is_open(const struct replica *r) {
     return !absence.is_proven;
 }
 
+void absence_begin_return(struct replica *r) {
+    r->return_turn = replica_ask_absence(r);
+    voters_set_returning(r->voters, true);
+}
+
+void absence_update_return(struct replica *r) {
+    struct replica_absence absence = { 0 };
+    if (r->return_turn != 0) {
+        replica_prove_absence(r, r->return_turn, &absence);
+    }
+    if (absence.is_proven) {
+        r->return_turn = 0;
+        voters_set_returning(r->voters, false);
+    }
+}
+
 void absence_members_told(struct replica *r, bool has_changed, uint64_t now_ms) {
     if (has_changed) {
         r->is_changing = true;

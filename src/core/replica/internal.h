@@ -97,6 +97,7 @@ struct replica {
     struct kept kept;
 
     uint64_t absence_turn; /* When a read last asked for a proof of absence. */
+    uint64_t return_turn;  /* When this node began to return (rule C6); 0: it is not returning. */
     /* It has fully pulled a read quorum since it started, and since a member last left. */
     bool is_whole;
     bool is_changing; /* The members changed so recently that others may not have seen it. */
@@ -173,6 +174,10 @@ void newcomer_members_changed(struct replica *r);
 
 /* Returns true if a read is waiting for a proof of absence. */
 bool absence_is_open(const struct replica *r);
+/* Rule C6. Called when others may have counted this node as gone. It is returning until a new proof ends. */
+void absence_begin_return(struct replica *r);
+/* Completes the return if that proof has ended. */
+void absence_update_return(struct replica *r);
 /* Called after each read of the list of members. */
 void absence_members_told(struct replica *r, bool has_changed, uint64_t now_ms);
 /* Clears is_changing once every member must have seen the last change. */

@@ -129,7 +129,7 @@ static void start_again(struct replica *r) {
         task_end(&r->members[i]);
     }
     r->in_service = false;
-    voters_suspend(r->voters);
+    absence_begin_return(r);
     r->is_whole = false;
     r->start.is_set = false;
     r->is_founder = false;
@@ -165,6 +165,14 @@ static void note_self(struct replica *r, uint64_t id) {
     }
     r->membership.self_id = id;
     r->membership.was_listed = r->membership.was_listed || is_listed;
+}
+
+/* Rule C6. Between two reads that far apart, this node may have been unlisted for long enough to count as gone. */
+static void note_gap(struct replica *r, uint64_t now_ms) {
+    const struct membership *ms = &r->membership;
+    if (ms->has_list && ms->cfg.voter_silence_ms != 0 && now_ms - ms->list_ms >= ms->cfg.leave_ms) {
+        absence_begin_return(r);
+    }
 }
 
 /* A read quorum shrinks when a member leaves. Since their last pass, the remaining members may have
@@ -211,6 +219,7 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
     }
     r->next_idx = 0;
     note_self(r, own_id(self, members, count));
+    note_gap(r, now->mono_ms);
     r->membership.self = self->wallet;
     r->first_members_ms = r->membership.has_list ? r->first_members_ms : now->mono_ms;
     membership_note_list(&r->membership, now->mono_ms);

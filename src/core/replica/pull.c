@@ -136,6 +136,7 @@ void replica_next(struct replica *r, const struct store *s, const struct replica
     start_update(r, now->mono_ms);
     hold_update(r);
     absence_age(r, now->mono_ms);
+    absence_update_return(r);
     bool is_voting = step_voters(r, now);
     bool compares = digest_go_on(r, s, now);
     *out = (struct replica_todo){ .at_ms = now->mono_ms + (compares ? 0 : r->cfg.interval_ms) };

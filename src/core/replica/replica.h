@@ -66,7 +66,7 @@ struct replica_cfg {
      * set, and all listed members count. */
     uint32_t voter_silence_ms;
     /* Within this time a live member notices that the registry no longer lists it, and leaves
-     * service. */
+     * service. A node whose reads are that far apart may have been unlisted (rule C6). */
     uint32_t leave_ms;
     /* How long tombstones wait for a silent member, provided that a majority of the voters
      * responds. 0: for ever. */

@@ -20,7 +20,6 @@ void ballot_enter(struct voters *v) {
     v->ballot = 0;
     v->ballot_count = 0;
     v->lost_turn = 0;
-    v->is_suspended = false;
     v->pulled = 0;
     v->epoch++;
     if (v->set.number > VOTER_SET_AT_BIRTH && id_is_zero(v->set.changed.incarnation)) {
@@ -192,6 +191,9 @@ static void update_report(struct report *report, const struct voters_message *me
         report->is_mixed = set->is_mixed;
         report->unix_ms = message->unix_ms;
     }
+    if (set->return_phase > report->return_phase) {
+        report->return_phase = set->return_phase;
+    }
     if (set->number != report->number) {
         return;
     }
@@ -221,8 +223,6 @@ void voters_hear(struct voters *v, struct peer *from, const struct voters_messag
         }
         v->set = *set;
         ballot_enter(v);
-    } else if (set->number == v->set.number && message->in_service) {
-        v->is_suspended = false; /* Rule C6: the set is confirmed. */
     }
     if (set->lineage > v->set.lineage && voter_set_is_same(set, &v->set)) {
         v->set.lineage = set->lineage; /* An older release has dropped it on the way here. */

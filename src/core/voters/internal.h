@@ -27,18 +27,18 @@ struct voters {
      * write can be missing. */
     uint64_t old_turn;
     uint64_t old_ms;
-    uint64_t lost_turn; /* When this node found the set's majority gone; 0: it is not. */
-    bool is_recovered;  /* See voters_note_recovery. */
-    bool is_suspended;  /* See voters_suspend. */
+    uint64_t lost_turn;    /* When this node found the set's majority gone; 0: it is not. */
+    bool is_recovered;     /* See voters_note_recovery. */
+    uint64_t return_phase; /* See struct voter_set. */
 };
 
 /* ---- quorum.c ---- */
 
-/* Returns true if the voter is this node's incarnation, and the node is not suspended. */
+/* Returns true if the voter is this node's incarnation. */
 bool quorum_is_self(const struct voters *v, const struct voter *voter);
 /* Returns the index of the voter for which quorum_is_self holds, or the number of voters. */
 uint32_t quorum_own_idx(const struct voters *v);
-/* Returns true if this incarnation is in the set, even while suspended: its promises still hold. */
+/* Returns true if this incarnation is in the set. */
 bool quorum_has_vote(const struct voters *v);
 /* Returns true if the voter may be removed at once: its incarnation has ended, or it is not listed. */
 bool quorum_is_removable(const struct voters *v, const struct voter *voter);
@@ -58,7 +58,9 @@ bool quorum_holds(const struct voters *v, const struct voter *toggled,
                   const struct voters_question *q);
 /* Returns true if quorum_holds for the current set and for every successor that a voter has accepted. */
 bool quorum_holds_with_successors(const struct voters *v, const struct voters_question *q);
-/* Returns true if so many voters are gone that no read quorum is left. */
+/* Returns true if every majority of all voters is a read quorum, even if it consists of returning voters. */
+bool quorum_is_majority_enough(const struct voters *v);
+/* Returns true if so many voters are gone or returning that no read quorum is left. */
 bool quorum_is_lost(const struct voters *v, const struct voter *toggled);
 /* Rule C2. Returns true if a majority of the set has the previous set's data. */
 bool quorum_is_settled(const struct voters *v);
@@ -76,8 +78,6 @@ void upgrade_step(struct voters *v);
 /* Returns false if pre-voting members exist that the peer has not heard. Such a peer must not become a
  * voter: a starting node might ask only that peer, and would not learn of them. */
 bool upgrade_can_add(const struct voters *v, const struct peer *p);
-/* Returns true if every listed peer is a pre-voting member and was heard recently. */
-bool upgrade_are_all_old(const struct voters *v);
 
 /* ---- ballot.c ---- */
 

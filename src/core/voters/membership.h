@@ -35,6 +35,7 @@ struct report {
     struct voter next;
     bool is_mixed;
     uint64_t unix_ms; /* The peer's clock when it reported is_mixed. */
+    uint64_t return_phase;
 };
 
 /* The last clean pass: a pull of the peer's log to its end, in which no record was refused. */
@@ -43,6 +44,7 @@ struct pass {
     uint8_t by[STORE_WRITER_BYTES]; /* The incarnation that sent it. */
     uint64_t set_number;            /* The voter set that this incarnation knew. */
     uint64_t caught_up_number;      /* The last set for which it had the previous set's data. */
+    bool was_returning;             /* Rule C6 applied to the incarnation. */
 };
 
 /* The result of the last pull from a peer. */

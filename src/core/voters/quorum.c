@@ -17,7 +17,7 @@ static bool has_own_wallet(const struct membership *ms, const struct voter *vote
 }
 
 bool quorum_is_self(const struct voters *v, const struct voter *voter) {
-    return v->ms->has_own && !v->is_suspended && id_equal(voter->incarnation, v->ms->own);
+    return v->ms->has_own && id_equal(voter->incarnation, v->ms->own);
 }
 
 uint32_t quorum_own_idx(const struct voters *v) {
@@ -29,11 +29,7 @@ uint32_t quorum_own_idx(const struct voters *v) {
 }
 
 bool quorum_has_vote(const struct voters *v) {
-    bool has = false;
-    for (uint32_t i = 0; i < v->set.count && v->ms->has_own && !has; i++) {
-        has = id_equal(v->set.voters[i].incarnation, v->ms->own);
-    }
-    return has;
+    return quorum_own_idx(v) < v->set.count;
 }
 
 /* The voter was alive when the set was made. It has ended if another incarnation of the same member has
@@ -91,35 +87,60 @@ bool quorum_is_responding(const struct peer *p,
     return id_equal(p->incarnations.present, incarnation) && !membership_is_silent(arg, p);
 }
 
+/* Rule C6. A read relies on the last clean pass, which may be from before the voter completed its return. */
+static bool is_returning(const struct voters *v, const struct voter *voter, bool is_read) {
+    if (quorum_is_self(v, voter)) {
+        return voter_is_returning(v->return_phase);
+    }
+    const struct peer *p = membership_find(v->ms, &voter->wallet);
+    return p != NULL &&
+           (voter_is_returning(p->report.return_phase) || (is_read && p->pass.was_returning));
+}
+
 /* ---- One set ---- */
 
 struct count {
     uint32_t all;
     uint32_t gone;
     uint32_t yes;
+    uint32_t returning; /* Among `yes`. */
 };
 
 static uint32_t majority(uint32_t count) {
     return count / 2 + 1;
 }
 
-/* Lemma 4: a read quorum intersects every write quorum, however many voters each side considers gone. */
+/* Lemma 4: a read quorum intersects every write quorum, however many voters each side considers gone. A
+ * writer may have counted the returning voters as gone, but not a majority without losing the set. */
+static bool is_read_quorum(struct count count) {
+    const uint32_t bypassed_max = majority(count.all) - 1;
+    const uint32_t bypassed = count.returning < bypassed_max ? count.returning : bypassed_max;
+    return count.yes + majority(count.all - bypassed) > count.all;
+}
+
+/* Returning voters count for a write only within a read quorum, which would reveal a later set. */
 static bool is_enough(struct count count, bool is_read) {
-    return is_read ? count.yes + majority(count.all) > count.all
-                   : count.yes >= majority(count.all - count.gone);
+    if (is_read) {
+        return is_read_quorum(count);
+    }
+    const uint32_t yes = is_read_quorum(count) ? count.yes : count.yes - count.returning;
+    return yes >= majority(count.all - count.gone);
 }
 
 static void count_voter(const struct voters *v, const struct voter *voter,
                         const struct voters_question *q, struct count *count) {
+    bool holds = false;
     count->all++;
     if (quorum_is_self(v, voter)) {
-        count->yes += q->own ? 1 : 0;
+        holds = q->own;
     } else if (quorum_is_gone(v, voter)) {
         count->gone++;
     } else {
         const struct peer *p = membership_find(v->ms, &voter->wallet);
-        count->yes += p != NULL && q->holds(p, voter->incarnation, q->arg) ? 1 : 0;
+        holds = p != NULL && q->holds(p, voter->incarnation, q->arg);
     }
+    count->yes += holds ? 1 : 0;
+    count->returning += holds && is_returning(v, voter, q->is_read) ? 1 : 0;
 }
 
 static struct count count_voters(const struct voters *v, const struct voter *toggled,
@@ -143,16 +164,22 @@ bool quorum_holds(const struct voters *v, const struct voter *toggled,
     return is_enough(count_voters(v, toggled, q), q->is_read);
 }
 
-static bool never(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
-                  const void *arg) {
+bool quorum_is_majority_enough(const struct voters *v) {
+    const uint32_t yes = majority(v->set.count);
+    return is_read_quorum((struct count){ .all = v->set.count, .yes = yes, .returning = yes });
+}
+
+static bool always(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
+                   const void *arg) {
     (void)p, (void)incarnation, (void)arg;
-    return false;
+    return true;
 }
 
 bool quorum_is_lost(const struct voters *v, const struct voter *toggled) {
-    const struct voters_question q = { .holds = never };
+    const struct voters_question q = { .holds = always, .own = true };
     struct count count = count_voters(v, toggled, &q);
-    return count.gone >= majority(count.all);
+    count.yes = count.all - count.gone; /* Including unlisted voters that are not gone yet. */
+    return !is_read_quorum(count);
 }
 
 uint32_t voters_read_count(const struct voters *v) {
@@ -182,24 +209,42 @@ static bool has_pulled(const struct voters *v, uint32_t idx) {
            (handed_turn == 0 ? !quorum_owes_handover(v, idx) : p->pass.turn > handed_turn);
 }
 
+/* Returns true if the voters in `mask` are a read quorum of the previous set. */
+static bool covers_previous(const struct voter_set *set, uint64_t mask, uint64_t returning) {
+    uint32_t changed_idx = voter_set_find(set, &set->changed);
+    struct count count = { .all = changed_idx < set->count ? set->count - 1 : set->count + 1 };
+    for (uint32_t i = 0; i < set->count; i++) {
+        bool counts = i != changed_idx && (mask >> i & 1) != 0;
+        count.yes += counts ? 1 : 0;
+        count.returning += counts && (returning >> i & 1) != 0 ? 1 : 0;
+    }
+    return id_is_zero(set->changed.incarnation) || is_read_quorum(count);
+}
+
+/* Rule C6. A mask of pulled voters does not show which were returning, so it includes those only if it is a
+ * read quorum with them. */
+static uint64_t countable(const struct voters *v, uint64_t pulled, bool is_read) {
+    uint64_t returning = 0;
+    for (uint32_t i = 0; i < v->set.count; i++) {
+        returning |= is_returning(v, &v->set.voters[i], is_read) ? UINT64_C(1) << i : 0;
+    }
+    return covers_previous(&v->set, pulled, returning) ? pulled : pulled & ~returning;
+}
+
 uint64_t quorum_own_pulled(const struct voters *v) {
     uint64_t pulled = 0;
     for (uint32_t i = 0; i < v->set.count; i++) {
         bool has = quorum_is_self(v, &v->set.voters[i]) || has_pulled(v, i);
         pulled |= has ? UINT64_C(1) << i : 0;
     }
-    return pulled;
+    return countable(v, pulled, true);
 }
 
-/* Returns true if the voters in `pulled`, together with voter idx itself, are a read quorum of the
- * previous set. A node that has pulled them has every write of that set. */
-static bool is_caught_up(const struct voter_set *set, uint64_t pulled, uint32_t idx) {
-    uint32_t changed_idx = voter_set_find(set, &set->changed);
-    struct count count = { .all = changed_idx < set->count ? set->count - 1 : set->count + 1 };
-    for (uint32_t i = 0; i < set->count; i++) {
-        count.yes += i != changed_idx && (i == idx || (pulled >> i & 1) != 0) ? 1 : 0;
-    }
-    return id_is_zero(set->changed.incarnation) || is_enough(count, true);
+/* Returns true if the voters in `pulled`, together with voter idx itself unless it is returning, are a read
+ * quorum of the previous set. A node that has pulled them has every write of that set. */
+static bool is_caught_up(const struct voter_set *set, uint64_t pulled, uint32_t idx,
+                         bool is_own_returning) {
+    return covers_previous(set, is_own_returning ? pulled : pulled | UINT64_C(1) << idx, 0);
 }
 
 static uint64_t pulled_by(const struct voters *v, uint32_t idx) {
@@ -209,7 +254,7 @@ static uint64_t pulled_by(const struct voters *v, uint32_t idx) {
 }
 
 bool voters_is_caught_up(const struct voters *v) {
-    return is_caught_up(&v->set, v->pulled, quorum_own_idx(v));
+    return is_caught_up(&v->set, v->pulled, quorum_own_idx(v), voter_is_returning(v->return_phase));
 }
 
 void voters_note_pass(struct peer *from, const struct voters_message *message, uint64_t turn) {
@@ -217,8 +262,10 @@ void voters_note_pass(struct peer *from, const struct voters_message *message, u
     const struct voter sender = voter_of(&from->wallet, message->incarnation);
     struct pass *pass = &from->pass;
     uint64_t had_number = id_equal(pass->by, message->incarnation) ? pass->caught_up_number : 0;
-    uint64_t has_number =
-        is_caught_up(set, set->pulled, voter_set_find(set, &sender)) ? set->number : 0;
+    pass->was_returning = voter_is_returning(set->return_phase);
+    bool has_caught_up =
+        is_caught_up(set, set->pulled, voter_set_find(set, &sender), pass->was_returning);
+    uint64_t has_number = has_caught_up ? set->number : 0;
     pass->turn = turn;
     pass->set_number = set->number;
     pass->caught_up_number = has_number > had_number ? has_number : had_number;
@@ -228,8 +275,11 @@ void voters_note_pass(struct peer *from, const struct voters_message *message, u
 bool voters_has_newly_caught_up(const struct voters *v, const struct peer *p) {
     const struct voter_set *set = &v->set;
     const struct voter voter = voter_of(&p->wallet, p->report.by);
-    return p->pass.caught_up_number < set->number && p->report.number == set->number &&
-           is_caught_up(set, p->report.pulled, voter_set_find(set, &voter));
+    const bool is_still_returning = voter_is_returning(p->report.return_phase);
+    const bool is_outdated =
+        p->pass.caught_up_number < set->number || (p->pass.was_returning && !is_still_returning);
+    return is_outdated && p->report.number == set->number &&
+           is_caught_up(set, p->report.pulled, voter_set_find(set, &voter), is_still_returning);
 }
 
 /* Returns true if a write quorum has caught up, supposing that each voter has also pulled `assumed`. */
@@ -239,7 +289,9 @@ static bool has_quorum_caught_up(const struct voters *v, uint64_t assumed) {
     for (uint32_t i = 0; i < set->count; i++) {
         bool is_gone = quorum_is_gone(v, &set->voters[i]);
         count.gone += is_gone ? 1 : 0;
-        count.yes += !is_gone && is_caught_up(set, pulled_by(v, i) | assumed, i) ? 1 : 0;
+        bool has_caught_up = is_caught_up(set, pulled_by(v, i) | assumed, i,
+                                          is_returning(v, &set->voters[i], false));
+        count.yes += !is_gone && has_caught_up ? 1 : 0;
     }
     return is_enough(count, false);
 }
@@ -249,7 +301,7 @@ bool quorum_can_catch_up(const struct voters *v) {
     for (uint32_t i = 0; i < v->set.count; i++) {
         remaining |= quorum_is_gone(v, &v->set.voters[i]) ? 0 : UINT64_C(1) << i;
     }
-    return has_quorum_caught_up(v, remaining);
+    return has_quorum_caught_up(v, countable(v, remaining, false));
 }
 
 static bool has_ballot(const struct voters *v) {

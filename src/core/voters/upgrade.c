@@ -70,15 +70,6 @@ bool voters_may_acknowledge(const struct voters *v, const struct peer *p) {
     return v->set.number == 0 || !is_old(p) || quorum_holds_with_successors(v, &q);
 }
 
-bool upgrade_are_all_old(const struct voters *v) {
-    const struct membership *ms = v->ms;
-    bool are_all = ms->count > 0 && ms->listed_count <= ms->count;
-    for (size_t i = 0; i < ms->count && are_all; i++) {
-        are_all = is_old(ms->peers[i]) && !membership_is_silent(ms, ms->peers[i]);
-    }
-    return are_all;
-}
-
 /* Returns true if this node or any voter has heard pre-voting members. */
 static bool knows_of_old(const struct voters *v) {
     bool knows = voters_has_heard_old(v);

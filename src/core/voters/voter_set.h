@@ -33,13 +33,19 @@ struct voter_set {
     struct voter changed; /* The voter that was added or removed last. All zero in a founded set. */
 
     /* The remaining fields describe the node that holds or sends the set. */
-    uint64_t pulled;     /* Bit n: it has fully pulled voter n since both learned of this set. */
-    uint64_t promised;   /* It accepts no lower ballot. */
-    struct voter wanted; /* The change that the promised ballot proposes, if none was accepted. */
-    uint64_t accepted;   /* The ballot in which it accepted `next`; 0: none. */
-    struct voter next;   /* Is added if it is not a voter, and removed otherwise. */
-    bool is_mixed;       /* It has heard from members whose release has no voter sets. */
+    uint64_t pulled;       /* Bit n: it has fully pulled voter n since both learned of this set. */
+    uint64_t promised;     /* It accepts no lower ballot. */
+    struct voter wanted;   /* The change that the promised ballot proposes, if none was accepted. */
+    uint64_t accepted;     /* The ballot in which it accepted `next`; 0: none. */
+    struct voter next;     /* Is added if it is not a voter, and removed otherwise. */
+    bool is_mixed;         /* It has heard from members whose release has no voter sets. */
+    uint64_t return_phase; /* Only grows. Odd while the node is returning (rule C6). */
 };
+
+/* Returns true if a node with that return_phase is returning. */
+static inline bool voter_is_returning(uint64_t return_phase) {
+    return return_phase % 2 == 1;
+}
 
 /* Returns the voter with that wallet and incarnation. */
 struct voter voter_of(const struct wallet *wallet,

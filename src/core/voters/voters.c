@@ -34,8 +34,11 @@ void voters_begin(struct voters *v, const struct voter_set *set) {
     ballot_enter(v);
 }
 
-void voters_suspend(struct voters *v) {
-    v->is_suspended = true;
+void voters_set_returning(struct voters *v, bool is_returning) {
+    if (is_returning != voter_is_returning(v->return_phase)) {
+        v->return_phase++;
+        ballot_announce(v);
+    }
 }
 
 void voters_note_recovery(struct voters *v, bool is_recovered) {
@@ -153,16 +156,6 @@ static bool has_taken_over(const struct voters *v) {
 
 /* ---- The step ---- */
 
-/* A suspended node waits for a confirmation of its set, which pre-voting members never send. If all
- * peers are such members, the node drops the set and counts the listed members, as they do. */
-static void forget_unknown(struct voters *v) {
-    if (v->is_suspended && upgrade_are_all_old(v)) {
-        v->set = (struct voter_set){ 0 };
-        v->settled = 0;
-        ballot_enter(v);
-    }
-}
-
 static void note_pulled(struct voters *v) {
     uint64_t pulled = v->pulled | quorum_own_pulled(v);
     if (pulled != v->pulled) {
@@ -178,9 +171,7 @@ struct voters_progress voters_step(struct voters *v, const struct voters_step *s
     if (ms->cfg.voter_silence_ms == 0 || !ms->has_own || !ms->has_list || !step->has_secret) {
         return progress;
     }
-    v->is_suspended = v->is_suspended && ms->count > 0;
     upgrade_step(v);
-    forget_unknown(v);
     if (v->set.number != 0) {
         ballot_learn(v);
         /* A set stays settled, even if the voters that reported it leave the registry. */
@@ -217,6 +208,7 @@ void voters_copy(const struct voters *v, struct voter_set *out) {
     out->is_told = v->ms->cfg.voter_silence_ms != 0;
     out->pulled = v->pulled;
     out->is_mixed = voters_has_heard_old(v);
+    out->return_phase = v->return_phase;
 }
 
 uint64_t voters_news_turn(const struct voters *v) {
@@ -248,7 +240,9 @@ void voters_view(const struct voters *v, struct voters_view *out) {
         return;
     }
     out->count = v->set.count;
-    out->own_idx = voters_is_caught_up(v) ? quorum_own_idx(v) : v->set.count;
+    /* Rule C6. The consensus module counts a plain majority, which must not miss a QUORUM write. */
+    const bool counts = !voter_is_returning(v->return_phase) || quorum_is_majority_enough(v);
+    out->own_idx = counts && voters_is_caught_up(v) ? quorum_own_idx(v) : v->set.count;
     out->is_voter = quorum_has_vote(v);
     out->loss_epoch = v->loss_epoch;
     for (uint32_t i = 0; i < v->set.count; i++) {

@@ -26,9 +26,9 @@ void voters_close(struct voters **voters);
 
 /* Starts over for another master secret, with a copy of its voter set. NULL: no set is known. */
 void voters_begin(struct voters *v, const struct voter_set *set);
-/* Rule C6: this node's registration has changed, so it may have been voted out. It does not count itself
- * until another member confirms the set. */
-void voters_suspend(struct voters *v);
+/* Rule C6. A node is returning from the time that others may have counted it as gone, until it has proven
+ * that it lacks no acknowledged write. A quorum that contains returning voters may need more voters. */
+void voters_set_returning(struct voters *v, bool is_returning);
 /* If is_recovered, all earlier voters were lost in a disaster and the data is served again. A node
  * that knows no voter set, or only its own first one, then founds one in its next step. */
 void voters_note_recovery(struct voters *v, bool is_recovered);
@@ -117,7 +117,7 @@ bool voters_count_listed(const struct voters *v);
 uint32_t voters_read_count(const struct voters *v);
 /* Returns true if this node has the data of the previous voter set. */
 bool voters_is_caught_up(const struct voters *v);
-/* Returns true if the peer has caught up since the last clean pass from it. */
+/* Returns true if the peer has caught up, or has completed its return, since the last clean pass from it. */
 bool voters_has_newly_caught_up(const struct voters *v, const struct peer *p);
 /* Returns true if a majority responds. Otherwise *why names the instances without a sign of life. */
 bool voters_have_majority(const struct voters *v, struct status *why);

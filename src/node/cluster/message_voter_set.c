@@ -43,6 +43,7 @@ bool peer_voter_set_in(const Novakms__V1__Council *in, struct voter_set *out, st
     out->promised = in->promised;
     out->accepted = in->accepted;
     out->is_mixed = in->mixed;
+    out->return_phase = in->return_phase;
     if (!voter_set_is_valid(out)) {
         status_set(
             why, STATUS_INVALID_ARGUMENT,
@@ -70,6 +71,7 @@ void peer_voter_set_out(const struct voter_set *voter_set, Novakms__V1__Council 
     out->promised = voter_set->promised;
     out->accepted = voter_set->accepted;
     out->mixed = voter_set->is_mixed;
+    out->return_phase = voter_set->return_phase;
     out->next = voter_out(&voter_set->next);
     out->wanted = voter_out(&voter_set->wanted);
 }

@@ -133,14 +133,7 @@ static void test_a_majority_restarts(void **state) {
 
 static void stop_on_chain(size_t idx, unsigned running) {
     c.listed[idx] = NULL;
-    for (int read = 0; read < 2; read++) {
-        for (size_t i = 0; i < c.count; i++) {
-            if ((running >> i & 1) != 0) {
-                node_list(&c.nodes[i], c.listed, c.count);
-            }
-        }
-        live(running, LEAVE_MS + 1000);
-    }
+    live_reading(running, running, 2 * (LEAVE_MS + 1000));
 }
 
 /* Node 0 learns that {1 2 3} has become {1 2}. It needs the data of two previous voters to catch up. */

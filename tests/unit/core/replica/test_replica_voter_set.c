@@ -198,7 +198,7 @@ static void test_no_majority(void **state) {
     open_cluster(2);
     struct node *n = &c.nodes[0];
     struct status why;
-    live(1, 4 * SILENCE_MS);
+    live_reading(1, 1, 4 * SILENCE_MS);
     expect_voters(1, "1 2 ");
     assert_false(replica_can_agree(n->replica, &why));
     assert_string_equal(why.text, "only 1 of 2 voters respond; stop on chain those that have "
@@ -206,8 +206,7 @@ static void test_no_majority(void **state) {
     assert_true(is_in_service(n));
     /* It is stopped. */
     c.listed[1] = NULL;
-    node_list(n, c.listed, 2);
-    live(1, LEAVE_MS);
+    live_reading(1, 1, LEAVE_MS);
     node_list(n, c.listed, 2);
     live(1, 1000);
     expect_voters(1, "1 ");
@@ -295,15 +294,15 @@ static void test_after_all_nodes_crash(void **state) {
 static void test_absent_voters_are_stopped_on_chain(void **state) {
     (void)state;
     open_as(5, ~0U, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = SILENCE_MS / 2 });
-    live(7, how.silent_keep_ms);
+    live_reading(7, 7, how.silent_keep_ms);
     (void)node_collect(&c.nodes[0]); /* They are away now. */
-    live(7, LEAVE_MS + 1000);
+    live_reading(7, 7, LEAVE_MS + 1000);
     expect_voters(7, "1 2 3 4 5 ");
     c.listed[3] = NULL;
     c.listed[4] = NULL;
     node_list(&c.nodes[0], c.listed, 5);
     assert_false(is_acked(&c.nodes[0], 3));
-    live(3, LEAVE_MS);
+    live_reading(3, 1, LEAVE_MS);
     node_list(&c.nodes[0], c.listed, 5);
     assert_true(is_acked(&c.nodes[0], 3));
     cluster_close(&c);
@@ -322,18 +321,17 @@ static void test_a_voter_that_this_node_never_saw_listed(void **state) {
     live(14, 8000);
     live(15, 500);
     expect_voters(15, "1 2 3 4 ");
-    live(3, SILENCE_MS + 1000);
-    for (size_t i = 0; i < 3; i++) {
+    for (uint32_t ms = 0; ms < SILENCE_MS + 3 * how.leave_ms; ms += 1000) {
         node_list(&c.nodes[0], c.listed, 3);
         replica_note_unread(c.nodes[0].replica);
-        assert_false(can_agree(&c.nodes[0]));
-        live(3, how.leave_ms);
+        live(3, 1000);
+        assert_false(ms > SILENCE_MS && can_agree(&c.nodes[0]));
     }
-    node_list(&c.nodes[0], c.listed, 3);
-    replica_note_unread(c.nodes[0].replica);
-    live(3, 1000);
-    assert_false(can_agree(&c.nodes[0]));
-    live(3, how.leave_ms);
+    for (int half = 0; half < 2; half++) {
+        node_list(&c.nodes[0], c.listed, 3);
+        assert_false(can_agree(&c.nodes[0]));
+        live(3, how.leave_ms / 2);
+    }
     node_list(&c.nodes[0], c.listed, 3);
     assert_true(can_agree(&c.nodes[0]));
     cluster_close(&c);
@@ -365,12 +363,12 @@ static void test_a_voter_returns_before_the_list_shows_it(void **state) {
 static void test_a_stopped_voter_does_not_count(void **state) {
     (void)state;
     open_cluster(4);
-    live(3, FIXTURE_WAIT_MS + 1000);
+    live_reading(3, 3, FIXTURE_WAIT_MS + 1000);
     assert_false(is_acked(&c.nodes[0], 3));
     c.listed[3] = NULL;
     node_list(&c.nodes[0], c.listed, 4);
     node_list(&c.nodes[1], c.listed, 4);
-    live(3, LEAVE_MS - 1000);
+    live_reading(3, 3, LEAVE_MS - 1000);
     node_list(&c.nodes[0], c.listed, 4);
     assert_false(is_acked(&c.nodes[0], 3)); /* However long it was silent before. */
     live(3, 1000);
@@ -410,7 +408,7 @@ static void test_a_stopped_voter_is_registered_again(void **state) {
     node_list(&c.nodes[0], c.listed, 2);
     list(1);
     node_list(&c.nodes[1], c.listed, 2);
-    live(3, 2 * LEAVE_MS);
+    live_reading(3, 2, 2 * LEAVE_MS);
     assert_true(is_in_service(&c.nodes[1]));
     assert_true(is_proven_by(&c.nodes[1], NULL));
     assert_false(is_acked(&c.nodes[0], 1));
@@ -471,7 +469,7 @@ static void test_three_of_seven(void **state) {
 }
 
 static void pull_from(struct node *n, struct node *to) {
-    pass_ms(6000);
+    live_reading(0, 30, 6000); /* Node 0 keeps its old list. */
     for (struct replica_todo todo = node_next(n); todo.kind != REPLICA_IDLE; todo = node_next(n)) {
         if (todo.kind == REPLICA_PULL && wallet_equal(&todo.wallet, &to->wallet)) {
             pull_send(&pull, n, to, todo.ticket);
