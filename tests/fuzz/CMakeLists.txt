@@ -35,6 +35,7 @@ function(nova_fuzz name)
 endfunction()
 
 nova_fuzz(abi MODULES registry)
+nova_fuzz(app_file MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_fuzz(attestation MODULES attestation LIBRARIES ctl)
 nova_fuzz(json MODULES base)
 nova_fuzz(rpc MODULES ethereum)

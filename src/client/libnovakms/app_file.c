@@ -91,7 +91,7 @@ static RC read_entries(struct env_file *text, const struct env_settings *setting
             return FAIL(why, MALFORMED, "line %zu: an application file begins with format=1",
                         entry.line);
         }
-        if (text->line > entry.line + 1) {
+        if (memchr(entry.value.ptr, '\n', entry.value.len) != NULL) {
             return FAIL(why, MALFORMED, "line %zu has a quote that it does not close", entry.line);
         }
         rc = text_is(entry.name, "key") ? add_key(file, &entry, why)

@@ -253,6 +253,7 @@ uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *
 void app_key_correct(const struct app_key *key, const struct app_key *record, struct app_key *out) {
     *out = *record;
     out->is_per_user = key->is_per_user;
+    out->has_generations = key->has_generations;
     out->current_version = key->current_version;
     out->retired_version = key->retired_version;
     while (out->newest_version < key->newest_version) {

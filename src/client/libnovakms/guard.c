@@ -25,8 +25,10 @@ static struct span span_of(ProtobufCBinaryData data) {
 
 void guard_see(struct guard_seen *seen, const Novakms__V1__KeyInfo *record) {
     const uint32_t disabled = record->lowest_enabled_version - 1;
-    if (record->enabled_unix_ms > seen->enabled_unix_ms || disabled > seen->disabled_version) {
+    if (record->enabled_unix_ms > seen->enabled_unix_ms) {
         *seen = (struct guard_seen){ disabled, record->enabled_unix_ms };
+    } else if (disabled > seen->disabled_version) {
+        seen->disabled_version = disabled; /* A restore may bring the known enable back. */
     }
 }
 
@@ -473,6 +475,7 @@ RC guard_bind(const struct guard *guard, struct guard_call *call, struct status 
 
 RC guard_check(const struct guard *guard, struct guard_call *call, ProtobufCMessage *response,
                struct status *why) {
+    call->has_met_disable = false;
     if (call->row->check != NULL && !call->row->check(guard, call, response)) {
         return REFUSE(why, INTERNAL,
                       "the node has responded with another key than the application file names");

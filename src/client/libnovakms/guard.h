@@ -12,7 +12,7 @@
  * All zero is the initial state. */
 struct guard_seen {
     uint32_t disabled_version; /* It and all older versions are disabled. */
-    uint64_t enabled_unix_ms;  /* Of the record that showed this. */
+    uint64_t enabled_unix_ms;  /* The latest of any record. */
 };
 
 /* Both are borrowed. */
@@ -40,7 +40,8 @@ struct guard_call {
     const struct app_key *key; /* NULL: the call names none. */
     uint32_t version;          /* That the response must name. */
     uint32_t try_count;        /* Versions that have not opened an age file. */
-    bool has_met_disable;      /* A version was refused as disabled, here or by the node. */
+    bool
+        has_met_disable; /* guard_bind refused a disabled version, or guard_check saw the node do so. */
     Novakms__V1__ItemStatus *
         *refusals; /* For each entry of a batch: NULL, or why it was not sent. */
     char name[GUARD_NAME_BYTES];

@@ -321,7 +321,7 @@ static RC admit_cb(struct client_call *call, struct status *why) {
     }
     const struct rc rc = guard_bind(&k->cfg.guard, bound, why);
     call->request = &bound->bound.base;
-    if (rc.err != E_OK && bound->has_met_disable && !guarded->was_refused) {
+    if (bound->has_met_disable && !guarded->was_refused) {
         guarded->was_refused = true; /* The owner may have enabled the version. */
         guarded->needs_fresh_check = true;
     }

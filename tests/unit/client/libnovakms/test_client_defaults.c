@@ -2,6 +2,7 @@
 /* A client's default KDF and durability: the numbers that each call puts on the wire. */
 #define NOVAKMS_USE_DEFAULTS
 #include "client_world.h"
+#include "libnovakms/novakms_app.h"
 #include "libnovakms/novakms_generations.h"
 
 #define V1 NOVAKMS__V1__KDF__KDF_NOVA_V1
@@ -118,6 +119,50 @@ static void test_each_item_of_a_batch(void **state) {
     close_world(w);
 }
 
+#define ADDRESS "0x1111111111111111111111111111111111111111"
+
+static void test_the_defaults_of_an_application_file(void **state) {
+    (void)state;
+    struct world *w = make_world(1);
+    char path[] = "/tmp/nova-app-XXXXXX";
+    const int fd = mkstemp(path);
+    assert_true(dprintf(fd,
+                        "format=1\napp_id=7\nchain_id=%u\nkms_app_id=9\napp_registry=" ADDRESS
+                        "\nkms_registry=" ADDRESS "\nsigner=" ADDRESS
+                        "\nsigner_generation=3\nderive_generation=2\nderive_kdf=nova-v2\n",
+                        (unsigned)TEST_CHAIN_ID) > 0);
+    const uint8_t key[NOVAKMS_KEY_BYTES] = { CLIENT_SEED };
+    struct novakms_app app = { .path = path,
+                               .cfg = { .servers = w->targets,
+                                        .server_wallets = w->wallets,
+                                        .identity_key = key,
+                                        .connect_timeout_ms = RUN_MS_MAX,
+                                        .kms_app_id = 10 },
+                               .loop = &w->loop };
+    char error[NOVAKMS_TEXT_BYTES];
+    assert_int_equal(novakms_connect(&app, &w->client, error), NOVAKMS_INVALID_ARGUMENT);
+    assert_non_null(strstr(error, "names another KMS app"));
+    app.cfg.kms_app_id = 0;
+    assert_int_equal(novakms_connect(&app, &w->client, error), NOVAKMS_OK);
+    assert_true(close(fd) == 0 && unlink(path) == 0);
+    w->client->screen.pin.signer = (struct wallet){ 0 }; /* The scripted server has no signer. */
+
+    assert_derives(w, NOVAKMS_KDF_DEFAULT, V2);
+    assert_derives(w, NOVAKMS_KDF_NOVA_V1, V1);
+    assert_writes(w, NOVAKMS_DURABILITY_DEFAULT, QUORUM);
+    const struct novakms_derive_args item = { .length = 1 };
+    assert_sent(w, novakms_derive_start(w->client, &item, w, keep),
+                &novakms__v1__derive_request__descriptor, "generation", 2);
+    const struct novakms_batch_derive_args batch = { .items = &item, .item_count = 1 };
+    Novakms__V1__BatchDeriveRequest *request =
+        sent(w, novakms_batch_derive_start(w->client, &batch, w, keep),
+             &novakms__v1__batch_derive_request__descriptor);
+    assert_true(request->items[0]->kdf == V2 && request->items[0]->generation == 2);
+    protobuf_c_message_free_unpacked(&request->base, NULL);
+    assert_null(novakms_channel_service(w->client, &novakms__v1__kms_service__descriptor));
+    close_world(w);
+}
+
 /* The symbols that code compiled against a release calls. There, zero is an explicit choice. */
 #undef novakms_derive_start
 #undef novakms_put_start
@@ -143,6 +188,7 @@ int main(void) {
         cmocka_unit_test(test_the_released_defaults_stay),
         cmocka_unit_test(test_a_default_fills_only_what_is_left_out),
         cmocka_unit_test(test_each_item_of_a_batch),
+        cmocka_unit_test(test_the_defaults_of_an_application_file),
         cmocka_unit_test(test_released_code_that_shares_the_client),
     };
     return cmocka_run_group_tests_name("client_defaults", tests, NULL, NULL);

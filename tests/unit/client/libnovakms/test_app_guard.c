@@ -1,0 +1,355 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The guard: the request that it sends for each call, what it refuses, and which responses it drops. */
+#include "libnovakms/guard.h"
+#include "libnovakms/novakms.h"
+#include "test.h"
+
+#define ADDRESS "0x1111111111111111111111111111111111111111"
+#define CARDS_3 "cards@12/xaes-256-gcm"
+
+static const char file_text[] =
+    "format=1\nderive_kdf=nova-v2\napp_id=7\nchain_id=8\nkms_app_id=9\napp_registry=" ADDRESS
+    "\nkms_registry=" ADDRESS "\nsigner=" ADDRESS "\nsigner_generation=128\nderive_generation=0\n"
+    "key='cards xaes-256-gcm versions=1-2@0,3@12,4@128 current=3 retired=1'\n"
+    "key='gone ed25519 versions=1-2@0 retired=1-2'\n"
+    "key='inbox age versions=1-2@0,3@1 current=2 retired=1'\n"
+    "key='many age versions=1-20@0 current=20'\n"
+    "key='users secp256k1 per-user versions=1-2@0,3@1 current=2 retired=1'\n";
+
+static struct app_file file;
+static struct guard_seen seen[5];
+static const struct guard guard = { &file, seen };
+static struct arena arena;
+static struct guard_call call;
+static struct status why;
+
+static int open_file(void **state) {
+    (void)state;
+    arena_init(&arena, 1u << 20);
+    return app_file_parse(span_str(file_text), &file, &why).err != E_OK;
+}
+
+static int close_file(void **state) {
+    (void)state;
+    arena_close(&arena);
+    app_file_close(&file);
+    return 0;
+}
+
+static void *make(const ProtobufCMessageDescriptor *type) {
+    void *message = arena_take(&arena, type->sizeof_message);
+    assert_non_null(message);
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
+/* Returns NULL if the message has no such field. */
+static void *field(void *message, const char *name) {
+    const ProtobufCFieldDescriptor *found = protobuf_c_message_descriptor_get_field_by_name(
+        ((ProtobufCMessage *)message)->descriptor, name);
+    return found == NULL ? NULL : (char *)message + found->offset;
+}
+
+static void set(void *message, const char *name, const void *value, size_t len) {
+    void *at = field(message, name);
+    if (at != NULL) {
+        memcpy(at, value, len);
+    }
+}
+
+static ProtobufCBinaryData ciphertext(uint8_t version, uint8_t generation) {
+    const uint8_t bytes[NAMED_KEY_OVERHEAD_BYTES] = { 1, [4] = generation, [8] = version };
+    void *copy = arena_take(&arena, sizeof(bytes));
+    assert_non_null(copy);
+    return (ProtobufCBinaryData){ sizeof(bytes), memcpy(copy, bytes, sizeof(bytes)) };
+}
+
+static const ProtobufCMethodDescriptor *method_of(const char *name) {
+    return protobuf_c_service_descriptor_get_method_by_name(&novakms__v1__key_service__descriptor,
+                                                            name);
+}
+
+/* Begins a call, and returns its request. */
+static void *begin(const char *method, const char *name, uint32_t version) {
+    void *request = make(method_of(method)->input);
+    set(request, "name", &name, sizeof(name));
+    set(request, "version", &version, sizeof(version));
+    call = (struct guard_call){ .method = method, .given = request, .arena = &arena };
+    why = (struct status){ 0 };
+    return request;
+}
+
+static void assert_refused(enum status_code code, const char *text) {
+    assert_int_not_equal(guard_bind(&guard, &call, &why).err, E_OK);
+    if (why.code != code || strstr(why.text, text) == NULL) {
+        fail_msg("%s: %u: %s", call.method, (unsigned)why.code, why.text);
+    }
+}
+
+static void assert_bound(const char *name, uint32_t version) {
+    assert_ok(guard_bind(&guard, &call, &why));
+    assert_string_equal(guard_name_of(&call.bound.base), name);
+    assert_int_equal(*(uint32_t *)field(&call.bound, "version"), version);
+}
+
+/* ---- Requests ---- */
+
+static void test_no_method_reaches_an_undeclared_key_or_a_selector(void **state) {
+    (void)state;
+    const ProtobufCServiceDescriptor *service = &novakms__v1__key_service__descriptor;
+    for (unsigned i = 0; i < service->n_methods; i++) {
+        const char *method = service->methods[i].name;
+        begin(method, "other", 0);
+        if (strcmp(method, "ProveSigner") == 0) {
+            assert_refused(STATUS_UNIMPLEMENTED, "not available");
+        } else if (strstr("ListKeys ListSecrets GetSecret", method) != NULL) {
+            assert_ok(guard_bind(&guard, &call, &why));
+        } else {
+            assert_refused(STATUS_NOT_FOUND, "has no key other;");
+            begin(method, "cards@0", 0);
+            assert_refused(STATUS_INVALID_ARGUMENT, "has an @");
+        }
+    }
+}
+
+#define SENDS(name, version) STATUS_OK, name, version
+#define FAILS(code, text) STATUS_##code, text, 0
+
+static struct row {
+    const char *name;
+    const char *method;
+    const char *key;
+    uint32_t version;
+    uint8_t header[2]; /* The version and generation of a ciphertext. */
+    enum status_code code;
+    const char *text; /* The name that is sent, or a part of the message. */
+    uint32_t sent_version;
+} rows[] = {
+    { "current", "Sign", "users#a", 0, { 0 }, SENDS("users@0/secp256k1#a", 2) },
+    { "next", "GetPublicKey", "users#a", 3, { 0 }, SENDS("users@1/secp256k1#a", 3) },
+    { "at_in_id", "Sign", "users#a@1", 0, { 0 }, SENDS("users@0/secp256k1#a@1", 2) },
+    { "encrypt", "Encrypt", "cards#a", 0, { 0 }, SENDS(CARDS_3 "#a", 3) },
+    { "data_key", "GenerateDataKey", "cards", 3, { 0 }, SENDS(CARDS_3, 3) },
+    { "batch_encrypt", "BatchEncrypt", "cards", 0, { 0 }, SENDS(CARDS_3, 3) },
+    { "batch_rewrap", "BatchRewrap", "cards", 0, { 0 }, SENDS(CARDS_3, 3) },
+    { "rewrap", "Rewrap", "cards", 0, { 2, 0 }, SENDS(CARDS_3, 3) },
+    { "decrypt", "Decrypt", "cards", 0, { 4, 128 }, SENDS("cards@128/xaes-256-gcm", 0) },
+    { "age", "Decrypt", "inbox", 2, { 0 }, SENDS("inbox@0/age", 2) },
+    { "no_name", "Sign", "", 0, { 0 }, FAILS(INVALID_ARGUMENT, "name: must have") },
+    { "no_id", "Sign", "users#", 0, { 0 }, FAILS(INVALID_ARGUMENT, "a child key is") },
+    { "bad_id", "Sign", "users#a:b", 0, { 0 }, FAILS(INVALID_ARGUMENT, "a child key is") },
+    { "child_selector", "Sign", "users@1#a", 3, { 0 }, FAILS(INVALID_ARGUMENT, "has an @") },
+    { "parent", "Sign", "users", 0, { 0 }, FAILS(INVALID_ARGUMENT, "names no user") },
+    { "undeclared", "Sign", "users#a", 4, { 0 }, FAILS(NOT_FOUND, "up to version 3") },
+    { "retired", "Sign", "users#a", 1, { 0 }, FAILS(FAILED_PRECONDITION, "1 of the key is ret") },
+    { "all_retired", "Sign", "gone", 0, { 0 }, FAILS(FAILED_PRECONDITION, "2 of the key is ret") },
+    { "retired_age", "Decrypt", "inbox", 1, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "not_current", "Encrypt", "cards", 4, { 0 }, FAILS(INVALID_ARGUMENT, "current version") },
+    { "no_cipher", "Encrypt", "inbox", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Encrypt") },
+    { "no_batch", "BatchDecrypt", "inbox", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Batch") },
+    { "no_header", "Decrypt", "cards", 0, { 0 }, FAILS(INVALID_ARGUMENT, "not a ciphertext") },
+    { "forged", "Decrypt", "cards", 0, { 3, 0 }, FAILS(INVALID_ARGUMENT, "does not declare") },
+    { "later", "Rewrap", "cards", 0, { 5, 128 }, FAILS(INVALID_ARGUMENT, "does not declare") },
+    { "retired_text", "Decrypt", "cards", 3, { 1, 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "retired_rewrap", "Rewrap", "cards", 0, { 1, 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "rotate", "RotateKey", "cards", 0, { 0 }, FAILS(INVALID_ARGUMENT, "app key rotate cards") },
+};
+
+static void test_request(void **state) {
+    const struct row *row = *state;
+    const ProtobufCBinaryData input = ciphertext(row->header[0], row->header[1]);
+    set(begin(row->method, row->key, row->version), "ciphertext", &input, sizeof(input));
+    if (row->code != STATUS_OK) {
+        assert_refused(row->code, row->text);
+        return;
+    }
+    assert_bound(row->text, row->sent_version);
+    assert_bound(row->text, row->sent_version); /* As for a retry. */
+    assert_string_equal(guard_name_of(call.given), row->key);
+}
+
+static void test_create(void **state) {
+    (void)state;
+    Novakms__V1__CreateKeyRequest *request = begin("CreateKey", "inbox", 0);
+    assert_refused(STATUS_ALREADY_EXISTS, "another type");
+    request->type = NOVAKMS__V1__KEY_TYPE__KEY_TYPE_AGE;
+    assert_ok(guard_bind(&guard, &call, &why));
+    assert_true(call.bound.create.optional_generation_case != 0);
+    assert_int_equal(call.bound.create.generation, 0);
+    request->is_public = true;
+    assert_refused(STATUS_ALREADY_EXISTS, "visibility");
+    *request = call.bound.create;
+    request->is_public = false;
+    request->optional_generation_case =
+        NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+    request->generation = 1;
+    assert_refused(STATUS_ALREADY_EXISTS, "generation");
+}
+
+static void test_an_age_file_tries_each_usable_version(void **state) {
+    (void)state;
+    static const struct status mismatch = { .code = STATUS_INVALID_ARGUMENT };
+    begin("Decrypt", "inbox", 0);
+    assert_bound("inbox@1/age", 3);
+    assert_false(guard_tries_next(&guard, &call, &(struct status){ .code = STATUS_UNAVAILABLE }));
+    assert_true(guard_tries_next(&guard, &call, &mismatch));
+    assert_bound("inbox@0/age", 2);
+    assert_false(guard_tries_next(&guard, &call, &mismatch));
+    begin("Decrypt", "inbox", 3);
+    assert_bound("inbox@1/age", 3);
+    assert_false(guard_tries_next(&guard, &call, &mismatch));
+    begin("Decrypt", "many", 0);
+    for (uint32_t version = 20; version >= 13; version--) {
+        assert_bound("many@0/age", version);
+        assert_true(guard_tries_next(&guard, &call, &mismatch) == (version > 13));
+    }
+}
+
+/* ---- Responses ---- */
+
+static bool accepts(void *response) {
+    why = (struct status){ 0 };
+    const bool ok = guard_check(&guard, &call, response, &why).err == E_OK;
+    assert_int_equal(why.code, ok ? STATUS_OK : STATUS_INTERNAL);
+    return ok;
+}
+
+static void test_a_response_with_another_ciphertext(void **state) {
+    (void)state;
+    static const char *const methods[] = { "Encrypt", "Rewrap", "GenerateDataKey" };
+    const ProtobufCBinaryData outputs[] = {
+        ciphertext(3, 12), ciphertext(3, 0), ciphertext(4, 12), { 0, NULL }
+    };
+    for (size_t i = 0; i < TEST_ROWS(methods); i++) {
+        set(begin(methods[i], "cards", 0), "ciphertext", &outputs[0], sizeof(outputs[0]));
+        assert_bound(CARDS_3, 3);
+        void *response = make(method_of(methods[i])->output);
+        for (size_t k = 0; k < TEST_ROWS(outputs); k++) {
+            set(response, "ciphertext", &outputs[k], sizeof(outputs[k]));
+            assert_true(accepts(response) == (k == 0));
+        }
+    }
+}
+
+static void test_a_response_with_any_other_field(void **state) {
+    (void)state;
+    static const char *const calls[][2] = { { "Sign", "inbox" },
+                                            { "GetPublicKey", "inbox" },
+                                            { "Decrypt", "inbox" } };
+    static const char *const names[] = { "version", "type", "generation", "app_id" };
+    static const uint32_t values[] = { 3, NAMED_KEY_AGE, 1, 7 };
+    for (size_t i = 0; i < TEST_ROWS(calls); i++) {
+        begin(calls[i][0], calls[i][1], 3);
+        assert_bound("inbox@1/age", 3);
+        for (size_t wrong = 0; wrong <= TEST_ROWS(names); wrong++) {
+            void *response = make(method_of(calls[i][0])->output);
+            for (size_t k = 0; k < TEST_ROWS(names); k++) { /* Little-endian, for app_id. */
+                set(response, names[k], &(uint32_t){ values[k] - (k == wrong) }, sizeof(uint32_t));
+            }
+            assert_true(accepts(response) ==
+                        (wrong == TEST_ROWS(names) || field(response, names[wrong]) == NULL));
+        }
+    }
+}
+
+static void test_each_entry_of_a_batch_fails_alone(void **state) {
+    (void)state;
+    const ProtobufCBinaryData inputs[] = { ciphertext(2, 0), ciphertext(1, 0), ciphertext(3, 0) };
+    Novakms__V1__BatchCipherEntry *entries[3];
+    Novakms__V1__BatchCipherItem *items[3];
+    Novakms__V1__ItemStatus empty = { .code = STATUS_INVALID_ARGUMENT };
+    Novakms__V1__BatchCipherResponse response = { .n_items = 3, .items = items };
+    Novakms__V1__BatchCipherRequest *request = begin("BatchRewrap", "cards", 0);
+    for (size_t i = 0; i < 3; i++) {
+        entries[i] = make(&novakms__v1__batch_cipher_entry__descriptor);
+        entries[i]->input = inputs[i];
+        items[i] = make(&novakms__v1__batch_cipher_item__descriptor);
+        items[i]->status = i == 0 ? NULL : &empty;
+    }
+    request->entries = entries;
+    request->n_entries = NOVAKMS_BATCH_COUNT_MAX + 1;
+    assert_refused(STATUS_INVALID_ARGUMENT, "1 to 256");
+    request->n_entries = 3;
+    assert_bound(CARDS_3, 3);
+    const Novakms__V1__BatchCipherRequest *sent = &call.bound.batch;
+    assert_ptr_equal(sent->entries[0], entries[0]);
+    assert_true(sent->entries[1]->input.len == 0 && sent->entries[2]->input.len == 0);
+    assert_true(sent->n_runs == 3 && sent->runs[1]->first_version == 3);
+    assert_int_equal(sent->runs[1]->generation, 12);
+
+    items[0]->output = ciphertext(3, 12);
+    assert_true(accepts(&response.base));
+    assert_int_equal(items[1]->status->code, STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(items[2]->status->message, "does not declare"));
+    items[0]->output = ciphertext(4, 128);
+    assert_false(accepts(&response.base));
+    items[0]->output = ciphertext(3, 12);
+    items[1]->status = NULL; /* The node claims to have opened what it never got. */
+    assert_false(accepts(&response.base));
+    response.n_items = 1;
+    assert_false(accepts(&response.base));
+}
+
+static void test_a_record_is_shown_as_declared_and_its_disable_stays(void **state) {
+    (void)state;
+    Novakms__V1__KeyInfo record = { .name = (char[]){ "users" },
+                                    .type = NOVAKMS__V1__KEY_TYPE__KEY_TYPE_AGE,
+                                    .newest_version = 9,
+                                    .lowest_enabled_version = 3 };
+    Novakms__V1__KeyInfo other = { .name = (char[]){ "other" }, .newest_version = 9 };
+    Novakms__V1__KeyInfo *keys[] = { &other, &record };
+    Novakms__V1__ListKeysResponse list = { .n_keys = 2, .keys = keys };
+    begin("ListKeys", "", 0);
+    assert_ok(guard_bind(&guard, &call, &why));
+    assert_true(accepts(&list.base));
+    assert_int_equal(other.newest_version, 9);
+    assert_int_equal(record.type, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_SECP256K1);
+    assert_true(record.newest_version == 3 && record.generation == 1 && record.n_runs == 2);
+
+    Novakms__V1__DescribeKeyResponse described = { .key = NULL };
+    begin("DescribeKey", "users", 0);
+    assert_ok(guard_bind(&guard, &call, &why));
+    assert_false(accepts(&described.base));
+    described.key = &record;
+    record.lowest_enabled_version = 1;
+    assert_true(accepts(&described.base));
+    assert_int_equal(record.lowest_enabled_version, 3);
+    begin("Sign", "users#a", 0);
+    assert_refused(STATUS_FAILED_PRECONDITION, "is disabled");
+    assert_true(call.has_met_disable);
+    memset(seen, 0, sizeof(seen));
+}
+
+static void test_only_a_new_enable_ends_a_disable(void **state) {
+    (void)state;
+    static const uint32_t steps[][3] = {
+        /* The record's lowest enabled version and last enable, and the version seen disabled. */
+        { 2, 0, 1 },  { 1, 0, 1 },  /* A restore. */
+        { 1, 50, 0 }, { 2, 50, 1 }, /* An enable, and a disable. */
+        { 3, 0, 2 },                /* A loss, and a disable in the new record. */
+        { 1, 50, 2 },               /* The restore of a backup with the former enable. */
+        { 2, 60, 1 },
+    };
+    struct guard_seen key = { 0 };
+    for (size_t i = 0; i < TEST_ROWS(steps); i++) {
+        guard_see(&key, &(Novakms__V1__KeyInfo){ .lowest_enabled_version = steps[i][0],
+                                                 .enabled_unix_ms = steps[i][1] });
+        assert_int_equal(key.disabled_version, steps[i][2]);
+    }
+}
+
+int main(void) {
+    struct CMUnitTest tests[8 + TEST_ROWS(rows)] = {
+        cmocka_unit_test(test_no_method_reaches_an_undeclared_key_or_a_selector),
+        cmocka_unit_test(test_create),
+        cmocka_unit_test(test_an_age_file_tries_each_usable_version),
+        cmocka_unit_test(test_a_response_with_another_ciphertext),
+        cmocka_unit_test(test_a_response_with_any_other_field),
+        cmocka_unit_test(test_each_entry_of_a_batch_fails_alone),
+        cmocka_unit_test(test_a_record_is_shown_as_declared_and_its_disable_stays),
+        cmocka_unit_test(test_only_a_new_enable_ends_a_disable),
+    };
+    size_t count = 8;
+    TEST_ADD_ROWS(tests, count, test_request, rows);
+    return cmocka_run_group_tests_name("app_guard", tests, open_file, close_file);
+}
