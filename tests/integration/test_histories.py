@@ -33,7 +33,7 @@ def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
                     "forge-ciphertexts,forge-selected")
     assert done.returncode == 0 and "14 steps passed" in done.stdout, done.stdout + done.stderr
     rest = steps = next(tmp_path.glob("*/steps.log")).read_text()
-    for text in ("rotate refuses: ", " has left, and is refused",
+    for text in ("an application starts with a file", "rotate refuses: ", " has left, and is refused",
                  "Every responding node uses generation 1.", " calls failed",
                  "which open: an old ciphertext\n",
                  "which open: an old ciphertext, the newest backup, a new ciphertext, a new derived key",
@@ -83,6 +83,7 @@ def model() -> Model:
     made.see_derived("path", 0, "key")
     made.see_statement(LOST, b"statement")
     made.see_token(5)
+    made.see_user("ada", b"wallet")
     made.restore(made.backups[0])
     made.generation = 1
     return made
@@ -96,6 +97,8 @@ def test_the_model_accepts_the_truth(model: Model) -> None:
     model.see_use(LOST, b"lost")
     model.see_use(FIRST, "version 1 is disabled")
     model.see_token(6)
+    model.see_user("ada", b"wallet")
+    model.see_retired_use("Sign", "version 1 of the key is retired")
     model.see_hand_over("node", 0)
     model.see_voters("joiner", 0, 3)
     model.see_forged_ciphertext(Key("wallet", 3, 1), is_accepted=True)
@@ -119,6 +122,8 @@ FALSEHOODS: dict[str, Callable[[Model], None]] = {
     "usable: another signer": lambda m: m.see_use(LOST, b"other"),
     "usable: although disabled": lambda m: m.see_use(FIRST, b"first"),
     "usable: an outage is no disable": lambda m: m.see_use(FIRST, "unavailable"),
+    "file: another wallet": lambda m: m.see_user("ada", b"other"),
+    "file: a retired version": lambda m: m.see_retired_use("Sign", ""),
     "rewrap: to an older version": lambda m: m.see_rewrap(LOST, 1),
     "data: a lost value": lambda m: m.see_data({}, SECRETS, RECORDS),
     "data: an extra value": lambda m: m.see_data({**VALUES, "b": ""}, SECRETS, RECORDS),

@@ -15,6 +15,7 @@ RULES = {
     "stable": "a derived key, a public key and its statement never change",
     "reuse": "a name with a version never yields two keys without a confirmation",
     "usable": "every ciphertext and wallet ever made can be used, exactly unless it is disabled",
+    "file": "an application with a file keeps its wallets and ciphertexts; no retired version works",
     "rewrap": "a rewrap never moves a ciphertext to an older version",
     "data": "nothing acknowledged is lost or comes back, except as the restored backups have it",
     "fencing": "fencing tokens only increase",
@@ -29,8 +30,9 @@ RULES = {
     "doctor": "doctor names each fault and its remedy, and finds no problem in a healthy cluster",
     "service": "the manual's commands lead back to service, and planned changes fail no call",
 }
-FINAL_RULES = frozenset({"stable", "custody", "forgery"})  # No retry can make up for these.
+FINAL_RULES = frozenset({"stable", "file", "custody", "forgery"})  # No retry can make up for these.
 FAULTS_OF_0_2_0 = frozenset({"reuse", "usable", "rewrap", "stranded", "state", "audit"})
+FILE_KEYS = "file-users", "file-cards"  # Their agent creates these records, whenever they are missing.
 
 Event = tuple[str, str, int]  # Kind, name, and the key's version or 0.
 
@@ -68,6 +70,7 @@ class Data:
     values: dict[str, str] = field(default_factory=dict)
     secrets: dict[str, str] = field(default_factory=dict)
     records: dict[str, Record] = field(default_factory=dict)
+    file_record_count: int = 0
     events: Counter[Event] = field(default_factory=Counter)
 
 
@@ -95,6 +98,7 @@ class Model:
         self.derived: dict[tuple[str, int], str] = {}  # By path and generation.
         self.made: dict[Key, bytes] = {}  # A wallet's public key, or a ciphertext of str(key).
         self.statements: dict[Key, bytes] = {}
+        self.users: dict[str, bytes | str] = {}  # The wallets of the application with a file.
         self.reused: set[tuple[str, int]] = set()  # Names and generations with a confirmed reuse.
         self.token = 0
         self.events: Counter[Event] = Counter()
@@ -213,6 +217,15 @@ class Model:
         self.require("rewrap", key.version <= version == self.newest(key.name).version,
                      f"a ciphertext of {key} was moved to version {version}")
 
+    def see_user(self, user: str, signer: bytes | str) -> None:
+        """signer: the public key of a valid signature, or an error message."""
+        self.require("file", isinstance(signer, bytes) and self.users.setdefault(user, signer) == signer,
+                     f"the wallet of {user} has changed: {signer!r}")
+
+    def see_retired_use(self, method: str, error: str) -> None:
+        self.require("file", "is retired" in error,
+                     f"{method} with a retired version returns {error or 'no error'}")
+
     # --- data
 
     def see_token(self, token: int) -> None:
@@ -248,7 +261,7 @@ class Model:
         if backup:
             data.values.update({name: backup.concurrent[name] for name in served
                                 if name in backup.concurrent})
-            count = len(data.values) + len(data.secrets) + len(data.records)
+            count = len(data.values) + len(data.secrets) + len(data.records) + data.file_record_count
             # A deleted secret keeps its record for a while, which stops the replay of older requests.
             deleted = {name for kind, name, _ in data.events if kind == "secret.deleted"}
             self.require("data", 0 <= backup.record_count - count <= len(deleted - set(data.secrets)),

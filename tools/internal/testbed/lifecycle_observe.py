@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, utils
 from devnet_base import ROOT
 from devnet_chain import SAMPLE_APP_ID
 from devnet_ways import Node
-from lifecycle_model import Event, Key, Violation
+from lifecycle_model import FILE_KEYS, Event, Key, Violation
 from lifecycle_net import other_measurement
 from lifecycle_site import ANY, DONE, Site, eventually, is_0_2_0
 
@@ -130,7 +130,7 @@ def check_node(site: Site, node: Node) -> None:
         {secret.name: ask("KeyService/GetSecret", name=secret.name).value.decode()
          for secret in ask("KeyService/ListSecrets").secrets},
         {key.name: (key.newest_version, key.generation, key.lowest_enabled_version)
-         for key in ask("KeyService/ListKeys").keys})
+         for key in ask("KeyService/ListKeys").keys if key.name not in FILE_KEYS})
     for key, name in reachable_keys(site).items():
         site.model.see_use(key, use_key(site, node, key, name))
     if site.is_protected:
