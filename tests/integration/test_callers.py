@@ -59,7 +59,7 @@ RULES = {
            "DeleteIf GetLatest GetUsage", Rule(INSTANCE)),
     **each("KeyService", "CreateKey DescribeKey ListKeys RotateKey DisableKey Encrypt Decrypt Rewrap "
            "GenerateDataKey BatchEncrypt BatchDecrypt BatchRewrap Sign GetPublicKey GetSecret "
-           "ListSecrets", Rule(INSTANCE)),
+           "ListSecrets ProveSigner", Rule(INSTANCE)),
     "AuditService/ReadAudit": Rule(INSTANCE),
     **each("PeerService", "Pull GetDigest FetchMasterSecret Vote", Rule(MEMBER)),
     **each("NodeService", "GetStatus ListNodes GetAttestation", Rule(ANYBODY)),
@@ -308,7 +308,7 @@ def methods(*who: str) -> list[str]:
 
 def test_every_method_has_a_rule() -> None:
     files = [importlib.import_module("novakms.v1.%s_pb2" % path.stem).DESCRIPTOR
-             for path in (harness.ROOT / "proto/novakms/v1").glob("*.proto")]
+             for path in (harness.ROOT / "proto/novakms/v1").glob("*.proto") if path.stem != "agent"]
     assert {name.split()[0] for name in RULES} == {
         service.name + "/" + method.name
         for file in files for service in file.services_by_name.values() for method in service.methods}
@@ -411,7 +411,9 @@ def call_unready(world: World) -> None:
     not_ready = [(UNAVAILABLE, "NOT_READY")]
     with world.node.connect_known(world.application) as conn:
         for name in methods(INSTANCE):
-            world.expect(not_ready, name, {}, conn)
+            # A node without the master secret runs ProveSigner too, and has nothing to prove.
+            allowed = [(UNAVAILABLE, "")] if name == "KeyService/ProveSigner" else not_ready
+            world.expect(allowed, name, {}, conn)
         for name in methods(MEMBER):
             world.expect(denied("NOT_A_MEMBER"), name, {}, conn)
     # The rest is refused, unless an operator or a custodian needs it to bring the node back.
@@ -450,6 +452,7 @@ def test_a_node_that_awaits_shares_and_then_a_restore(world: World) -> None:
     world.node.await_ready()
     with world.node.connect_known(world.application) as conn:
         world.expect([(OK, "")], "KmsService/Derive", {"path": b"p"}, conn)
+        world.expect([(OK, "")], "KeyService/ProveSigner", {}, conn)
         for name in "Get", "Put", "Delete", "GetLatest":
             world.expect([(UNAVAILABLE, "AWAITING_RESTORE")], "KmsService/" + name, {"key": b"k"}, conn)
     try_signers(world, "RecoveryService/Resume")

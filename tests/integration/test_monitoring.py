@@ -20,6 +20,7 @@ SPARSE = {"code"}
 # What Prometheus adds.
 ADDED = {"job", "instance"}
 METHODS = [f"novakms.v1.{service}/{method}" for path in harness.ROOT.glob("proto/novakms/v1/*.proto")
+           if path.stem != "agent"  # Nodes do not serve it.
            for service, body in re.findall(r"(?ms)^service (\w+) \{(.*?)^\}", path.read_text())
            for method in re.findall(r"(?m)^ +rpc (\w+)", body)]
 

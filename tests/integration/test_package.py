@@ -9,6 +9,7 @@ import pytest
 
 import harness
 from harness import ROOT
+from test_sdk import app_file
 
 VERSION = re.findall(r"project\(nova-kms VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 NAMES = ["libnovakms-dev", "libnovakms0", "nova-kms", "novakms-tools"]
@@ -62,11 +63,12 @@ def test_a_program_is_built_with_the_library(root: pathlib.Path, node: harness.N
     flags = run("pkg-config", "--cflags", "--libs", "novakms",
                 PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig")
     run("cc", "-o", root / "app", root / "app.c", *flags.split())
-    assert "a key of 32 bytes" in run(root / "app", node.dir, LD_LIBRARY_PATH=f"{root}/usr/lib")
+    command = root / "app", app_file(root), node.dir
+    assert "has a card" in run(*command, LD_LIBRARY_PATH=f"{root}/usr/lib")
     flags = run("pkg-config", "--cflags", "--libs", "--static", "novakms",
                 PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig").replace("-lnovakms", "-l:libnovakms.a")
     run("cc", "-o", root / "app", root / "app.c", *flags.split())
-    assert "a key of 32 bytes" in run(root / "app", node.dir)
+    assert "has a card" in run(*command)
 
 
 def test_the_node_takes_what_unit_and_settings_say(root: pathlib.Path) -> None:

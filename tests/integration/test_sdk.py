@@ -67,6 +67,14 @@ def example():
     return examples()[0]
 
 
+def app_file(directory):
+    """The example's application file."""
+    path = directory / "example.app"
+    path.write_text("format=1\nderive_kdf=nova-v2\nkey='users secp256k1 per-user versions=1 current=1'\n"
+                    "key='cards xaes-256-gcm per-user versions=1 current=1'\n")
+    return path
+
+
 def compile_with(directory, source, flags):
     program = directory / "app"
     (directory / "app.c").write_text(source)
@@ -90,8 +98,10 @@ def test_the_example_runs(node, sdk, pkg_config, tmp_path, how):
     libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
     linked = run("ldd", program, LD_LIBRARY_PATH=libdir).stdout
     assert ("libnovakms.so" in linked) == (how is shared)
-    done = run(program, node.dir, LD_LIBRARY_PATH=libdir)
-    assert done.stdout == "a key of 32 bytes\nhello\n"
+    done = run(program, app_file(tmp_path), node.dir, LD_LIBRARY_PATH=libdir)
+    wallet = run(harness.program("novakmsctl"), "--dev-dir", node.dir, "--json", "public-key",
+                 "users#did%3Aprivy%3Aabc", "--version", 1)
+    assert done.stdout == json.loads(wallet.stdout)["address"] + " has a card of 68 bytes\n"
     assert done.stderr == ""
 
 
@@ -254,13 +264,15 @@ def test_named_keys(node, pkg_config, tmp_path):
 
 def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):
     program = compile_with(tmp_path, example(), static(pkg_config))
-    done = run(program, tmp_path, check=False)
-    assert done.returncode == 1
-    assert "node.json" in done.stderr and done.stderr.count("\n") == 1
+    for arguments, text in [([app_file(tmp_path), tmp_path], "node.json"), ([], "path must name"),
+                            ([app_file(tmp_path)], "names no cluster"), ([tmp_path / "app.c"], "line ")]:
+        done = run(program, *arguments, check=False)
+        assert done.returncode == 1
+        assert text in done.stderr and done.stderr.count("\n") == 1
 
 
 @pytest.mark.parametrize("header", ["novakms.h", "novakms_generations.h", "novakms_keys.h",
-                                    "novakms_usage.h", "novakms_children.h"])
+                                    "novakms_usage.h", "novakms_children.h", "novakms_app.h"])
 def test_the_header_alone_compiles_as_c_and_cpp(pkg_config, tmp_path, header):
     source = "#include <%s>\nint main(void) { return novakms_version() == 0; }\n" % header
     compile_with(tmp_path, source, static(pkg_config))
@@ -377,6 +389,44 @@ def test_a_program_linked_with_the_stubs_of_0_2_confirms_no_rotation(sdk, pkg_co
     program = compile_with(tmp_path, STUBS_OF_0_2, shared(pkg_config))
     libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
     assert run(program, LD_LIBRARY_PATH=libdir).stdout == "0a016b" "1007" "1800"
+
+
+# The same for a request of release 0.3.0 that encrypts, followed by bytes that would read as a version.
+STUBS_OF_0_3 = r"""
+#include <novakms/v1/keys.pb-c.h>
+#include <stdio.h>
+#include <string.h>
+__asm__(".symver old_init, novakms__v1__REQUEST_request__init@NOVAKMS_0");
+__asm__(".symver old_pack, novakms__v1__REQUEST_request__pack@NOVAKMS_0");
+void old_init(void *request);
+size_t old_pack(const void *request, uint8_t *out);
+int main(void) {
+    struct { ProtobufCMessage base; const char *name; FIELDS; uint32_t beyond; } old;
+    uint8_t bytes[32];
+    memset(&old, 1, sizeof(old));
+    old_init(&old);
+    old.name = "k";
+    VALUES;
+    for (size_t i = 0, len = old_pack(&old, bytes); i < len; i++) { printf("%02x", bytes[i]); }
+    return old.beyond != 0x01010101;
+}
+"""
+TWO_STRINGS = ("ProtobufCBinaryData a, b", 'old.a = (ProtobufCBinaryData){ 1, (uint8_t *)"a" }; '
+               'old.b = (ProtobufCBinaryData){ 1, (uint8_t *)"b" }', "120161" "1a0162")
+
+
+@pytest.mark.parametrize("name, fields, values, encoded", [
+    ("encrypt", *TWO_STRINGS), ("rewrap", *TWO_STRINGS),
+    ("generate_data_key", "uint32_t length; ProtobufCBinaryData b",
+     'old.length = 7; old.b = (ProtobufCBinaryData){ 1, (uint8_t *)"b" }', "1007" "1a0162"),
+    ("batch_cipher", "size_t count; void *entries", "Novakms__V1__BatchCipherEntry e = "
+     "NOVAKMS__V1__BATCH_CIPHER_ENTRY__INIT, *all = &e; old.count = 1; old.entries = &all", "1200")])
+def test_a_program_linked_with_the_stubs_of_0_3_names_no_version(sdk, pkg_config, tmp_path, name, fields,
+                                                                 values, encoded):
+    source = STUBS_OF_0_3.replace("REQUEST", name).replace("FIELDS", fields).replace("VALUES", values)
+    program = compile_with(tmp_path, source, shared(pkg_config) + ["-lprotobuf-c"])
+    libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
+    assert run(program, LD_LIBRARY_PATH=libdir).stdout == "0a016b" + encoded
 
 
 def exported(nm_options, path):
