@@ -197,9 +197,12 @@ static bool is_needed(const struct keeper *k) {
 /* Continues from check.record. */
 static void compare(struct keeper *k) {
     const struct check *check = &k->check;
+    /* A record of another type is another key's. A selector reaches all versions without it. */
+    const bool lacks_version = check->record.type == check->key->type &&
+                               check->record.newest_version < check->key->newest_version;
     if (!check->is_verified && find_conflict(k) != 0) {
         take_step(k, VERIFY);
-    } else if (check->record.newest_version < check->key->newest_version && is_needed(k)) {
+    } else if (lacks_version && is_needed(k)) {
         take_step(k, ROTATE);
     } else {
         end_check(k, KEEPER_CHECKED, NULL);
