@@ -2,7 +2,6 @@
 """Follows the tutorial and the cookbook as a reader would. test_manual.py does so offline, with the
 libraries that are installed. sdk_install.py also runs the pages' pip commands, and the recipes that
 need what these install."""
-import hmac
 import json
 import os
 import re
@@ -19,11 +18,12 @@ from sdk_drivers import blocks, ctl, running, shell
 
 TUTORIAL = "docs/developers/tutorial.md"
 COOKBOOK = "docs/developers/cookbook.md"
-ENTER, CALL, INSTALL, START, REQUEST, *COPY_PACKAGES = blocks(TUTORIAL, "sh")
+ENTER, DECLARE, INSTALL, START, REQUEST, *COPY_PACKAGES, PIN, CHECK = blocks(TUTORIAL, "sh")
 
 
 class Reader:
-    """A built clone whose ./kms is the node's directory, and the application's directory beside it."""
+    """A built clone whose ./kms is the node's directory, and beside it the application's directory,
+    which has the tutorial's application file."""
 
     def __init__(self, folder: Path, node: Node) -> None:
         self.node = node
@@ -32,11 +32,12 @@ class Reader:
         for name, target in ("build", harness.BUILD), ("kms", node.dir), ("src", ROOT / "src"):
             (self.clone / name).symlink_to(target)
         self.dir = Path(shell(ENTER + "pwd", self.clone).strip())
+        self.run(DECLARE)
 
     def run(self, script: str, **env: Any) -> str:
         return shell(script, self.dir, **{"CLONE": self.clone, **env})
 
-    def visit(self) -> dict[str, object]:
+    def visit(self, request: str) -> dict[str, object]:
         """Starts the tutorial's application on a free port, sends the request, and stops it."""
         (self.dir / "app.py").write_text(blocks(TUTORIAL, "python")[0])
         env = harness.plain_environment({"CLONE": str(self.clone), "PORT": "0",
@@ -46,20 +47,19 @@ class Reader:
             try:
                 assert agent.stdout and select.select([agent.stdout], [], [], harness.DEADLINE_S)[0]
                 url = agent.stdout.readline().split()[-1]
-                assert "http://127.0.0.1:8000/" in REQUEST
-                return dict(json.loads(self.run(REQUEST.replace("http://127.0.0.1:8000", url),
+                assert "http://127.0.0.1:8000/" in request
+                return dict(json.loads(self.run(request.replace("http://127.0.0.1:8000", url),
                                                 no_proxy="127.0.0.1")))
             finally:
                 agent.terminate()
 
     def follow_tutorial(self) -> None:
-        """Steps 2 and 4. The caller has provided env/bin/python."""
-        key = ctl(self.node, "derive", "receipts", "--kdf", "nova-v2")["key"]
-        printed = self.run(CALL).split()
-        assert "1001" in printed and key in printed
-        for count in 1, 2:
-            receipt = hmac.digest(bytes.fromhex(key), b"%d" % count, "sha256").hex()
-            assert self.visit() == {"greeting": "Hello", "visit": count, "receipt": receipt}
+        """Step 4. The caller has provided env/bin/python."""
+        stored = self.visit(REQUEST)
+        address = ctl(self.node, "public-key", "users#ada", "--version", "1")["address"]
+        assert stored == {"address": address, "card_ends_in": "1234"}
+        assert self.visit(re.sub('-d ".*"', '-d ""', REQUEST)) == stored
+        assert "4111 1111" not in self.run('novakmsctl --dev-dir "$CLONE/kms" get cards/ada | cat -v')
 
     def run_recipes(self, recipes: list[str], *arguments: str) -> str:
         """Runs the recipes as one program under the agent; returns its output."""
@@ -67,7 +67,7 @@ class Reader:
         return self.run(START.strip().replace("app.py", shlex.join(["recipes.py", *arguments])))
 
     def run_test_recipe(self, options: str = "") -> None:
-        (self.dir / "test_app.py").write_text(blocks(COOKBOOK, "python")[-1])
+        (self.dir / "test_app.py").write_text(blocks("docs/developers/testing.md", "python")[0])
         command = f"env/bin/python -m pytest -q -p no:cacheprovider {options} test_app.py"
         assert "1 passed" in self.run(command)
 
@@ -84,10 +84,8 @@ def run_before_registration(entrypoint: list[str], node: Node, *prefix: str) -> 
     # Without the marker, an application that started early could pass by being slow.
     command = [*prefix, entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:end],
                "sh", "-c", 'test -e "$0" && exec "$@"', str(marker), *entrypoint[end:]]
-    for option in "--odyn", "--rpc-url", "--registry", "--kms-app-id":
-        del command[command.index(option):command.index(option) + 2]
     with tempfile.NamedTemporaryFile() as file, running(
-            *command, stderr=file, env=harness.plain_environment({"KEY_GENERATION": "0"})) as agent:
+            *command, stderr=file, env=harness.plain_environment()) as agent:
         log = Path(file.name)
         harness.eventually("the node refuses the instance",
                            lambda: "agent.unready" in log.read_text() or agent.poll() is not None)
@@ -99,6 +97,6 @@ def run_before_registration(entrypoint: list[str], node: Node, *prefix: str) -> 
 
 
 def recipes(offline: bool) -> list[str]:
-    """The cookbook's examples in order, without the last one, which is a file for pytest."""
-    return [source for source in blocks(COOKBOOK, "python")[:-1]
+    """The cookbook's examples in order."""
+    return [source for source in blocks(COOKBOOK, "python")
             if not (offline and re.search(r"^from eth_account\b", source, re.M))]

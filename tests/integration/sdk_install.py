@@ -64,11 +64,11 @@ def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner
 
 
 def test_the_tutorial_and_the_whole_cookbook(make_node: Callable[[], Node], tmp_path: Path) -> None:
-    node = make_node()  # The READMEs' examples have already counted visits on the shared node.
+    node = make_node()  # The recipes expect an empty store.
     reader = manual.Reader(tmp_path, node)
     reader.run("PATH=/usr/bin:$PATH\n" + manual.INSTALL + blocks(manual.COOKBOOK, "sh")[0])
     reader.follow_tutorial()
-    reader.run('env/bin/pip install "$CLONE/src/sdk/python/testing"')
+    reader.run('env/bin/pip install "$CLONE/src/sdk/python/testing" pytest')
     reader.run_test_recipe()
     check = "assert Account.recover_transaction(signed.raw_transaction) == account.address"
     key = ctl(node, "derive", "wallets/ethereum", "--context", "treasury", "--kdf", "nova-v2")["key"]

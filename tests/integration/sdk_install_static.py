@@ -164,7 +164,7 @@ def test_the_tutorials_dockerfile(make_node: Any, store: Store, tmp_path: Path, 
         # unshare ignores SIGTERM, which timeout follows with SIGKILL.
         inside = ["timeout", "--foreground", "--kill-after=1", str(BUILD_SECONDS_MAX), *UNSHARE,
                   *store.buildah, "run", "--isolation=chroot", "--cap-add=CAP_IPC_LOCK",
-                  f"--volume={node.dir}:{node.dir}", "--env=KEY_GENERATION=0", container, "--"]
+                  f"--volume={node.dir}:{node.dir}", container, "--"]
         files = subprocess.check_output([*inside, "find", "/app", CERTIFICATES], text=True)
         assert "bin/novakms-agent\n" in files and not re.search(r"bin/(nova-kms|novakmsctl)\n", files)
         printed = manual.run_before_registration(store.config(image)["Entrypoint"], node, *inside)

@@ -6,11 +6,13 @@ import os
 import pathlib
 import re
 import shlex
+import string
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
+import manual
 from harness import eventually
 from test_cli import DONE, NOT_FOUND, OTHER, PERMISSION, UNAVAILABLE, USAGE, run
 from users import User, small_world
@@ -236,6 +238,11 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         ctl("app key add users --type secp256k1 --per-user")
         ctl("app key add cards --type xaes-256-gcm")
         rpc = f"--rpc-url {net.state['rpc_url']}"
+        ctl("app init --new --app tutorial")
+        values = {"APP_ID": net.state["sample_app"]["app_id"], "MEASUREMENT": world.measurement(1),
+                  "RPC_URL": net.state["rpc_url"]}
+        for line in manual.PIN, manual.CHECK:
+            ctl(string.Template(line).substitute(values).removeprefix("novakmsctl") + " --app tutorial")
         assert "none compared" in ctl(f"app check {rpc}")
         assert "0 of the file's 2 keys" in ctl(f"app check {rpc} {owner}")
         assert "up to date" in ctl(f"app pin {rpc} --signer {signer}")

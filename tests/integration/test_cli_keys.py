@@ -44,11 +44,14 @@ def tool(line: str, stdin: bytes = b"") -> bytes:
 
 def test_the_guides_commands(make_node: Any, tmp_path: pathlib.Path) -> None:
     (tmp_path / "kms").symlink_to(make_node().dir)
-    lines = shell("".join(blocks("docs/developers/named-keys.md", "sh")), tmp_path).splitlines()
-    addresses = [line for line in lines if line.startswith("0x")]
-    assert len(addresses) == 2 and addresses[0] == addresses[1]
-    assert lines.count("4111 1111 1111 1111") == 2
-    assert {"Verified OK", "for the enclave", "cards  xaes-256-gcm  newest 2  enabled 2"} <= set(lines)
+    pages = "docs/developers/named-keys.md", "docs/reference/manual-keys.md"
+    script = "".join(block for page in pages for block in blocks(page, "sh")) + "novakmsctl key list"
+    wallet = shell("""export NOVAKMS_DEV_DIR=./kms
+                      novakmsctl key create wallet --type secp256k1 --public >&2
+                      novakmsctl public-key wallet --format address""", tmp_path).strip()
+    lines = shell(script, tmp_path).splitlines()
+    assert {wallet, "two pizzas"} <= set(lines)
+    assert "orders xaes-256-gcm newest 2 enabled 2".split() in map(str.split, lines)
 
 
 def test_the_life_of_a_key(ctl: Ctl) -> None:

@@ -527,131 +527,117 @@ def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) ->
     assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
 
 
-def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Path,
+COOKBOOK = "docs/developers/cookbook-keys.md"
+
+
+def run_with_file(shop: Workshop, node: Node, folder: Path, language: str, source: str,
+                  **env: Any) -> str:
+    """Runs a program under a new agent with the folder's application file, as a deployment does."""
+    with agent(node, shop.dir / "agent/page", "--app", folder / "novakms.app") as path:
+        return shop.run_example(language, source, NOVAKMS_SOCKET=path, **env)
+
+
+def test_the_cookbook_of_named_keys(shop: Workshop, make_node: Any, tmp_path: Path,
                                     chain: chains.Chain) -> None:
-    page = "docs/developers/cookbook-keys.md"
-    env = {"NOVAKMS_SOCKET": agent_socket, "KMS_DIR": node.dir, "RPC_URL": chain.url,
-           "SIGNER": sdk_keys.statement_signer(), "no_proxy": "127.0.0.1", "KEY_GENERATION": "0"}
+    node = make_node()
+    env = {"RPC_URL": chain.url, "SIGNER": sdk_keys.statement_signer(), "no_proxy": "127.0.0.1"}
     wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "wallet", 2, 1))
     chain.fund(wallet)
-    (_, install), (_, start), *rest = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / page).read_text(),
-                                                 re.M | re.S)
+    (_, install), (_, declare), (_, start), *rest = re.findall(
+        r"^```(\w+)\n(.*?)^```", (ROOT / COOKBOOK).read_text(), re.M | re.S)
     pins = (ROOT / "tests/sdk/python/ecosystems.txt").read_text().lower()
     assert all(f"\n{package}==" in pins for package in install.split()[2:])
+    shell(declare, tmp_path)
     printed = ""
     # Python's blocks are one program until another language interrupts them.
     for language, group in itertools.groupby(rest, operator.itemgetter(0)):
         sources = [source for _, source in group]
         for source in [start + "".join(sources)] if language == "python" else sources:
-            if language == "solidity":  # Foundry tests the file.
-                assert (ROOT / "contracts/src/KeyVerifier.sol").read_text().endswith(source)
-            elif language == "sh":
+            if language == "sh":
                 shell(source, shop.dir, **env)
             else:
-                output = shop.run_example(language, source, **env).lower()
+                output = run_with_file(shop, node, tmp_path, language, source, **env).lower()
                 for sent in re.findall(wallet + r" (0x\w{64})", output):
                     assert chain.wait(sent)["from"] == wallet
                 printed += output
     assert int(chain.rpc("eth_getTransactionCount", wallet, "latest"), 16) == 4
-    assert f"pay to {wallet}\n" in printed and f"was set by {node.wallet.lower()}\n" in printed
+    assert f"pay to {wallet}\n" in printed
 
 
-def test_a_wallet_for_each_user(shop: Workshop, node: Node, agent_socket: Path) -> None:
-    page = "docs/developers/child-keys.md"
+def test_a_wallet_for_each_user(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
+    page, node = "docs/developers/child-keys.md", make_node()
     wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "users#42", 2, 1))
-    for language in "python", "js":
-        source, = blocks(page, language)
-        printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket, KEY_GENERATION="0")
-        assert printed.lower().split()[0] == wallet
-    lines = shell("".join(blocks(page, "sh")), shop.dir, NOVAKMS_DEV_DIR=node.dir,
-                  SIGNER=sdk_keys.statement_signer()).lower().splitlines()
-    assert lines.count(wallet) == 2 and "buy milk" in lines
+    (declare, verify), (python,), (js,) = (blocks(page, name) for name in ("sh", "python", "js"))
+    shell("novakmsctl app init --new\n" + declare, tmp_path)
+    python += 'open("deposit.json", "w").write(kms.get_public_key("users", user=42).statement)'
+    assert run_with_file(shop, node, tmp_path, "python", python).lower() == wallet + " buy milk\n"
+    assert run_with_file(shop, node, tmp_path, "js", js).lower().split()[0] == wallet
+    assert shell(verify, shop.dir, SIGNER=sdk_keys.statement_signer()).lower() == wallet + "\n"
 
 
-def recipe(page: str, *markers: str) -> str:
-    """The page's first Python block, and then the first block with each marker."""
-    sources = blocks("docs/developers/" + page, "python")
+def recipe(*markers: str) -> str:
+    """The cookbook's first Python block, and then the first block with each marker."""
+    sources = blocks(COOKBOOK, "python")
     return "".join(next(source for source in sources if marker in source) for marker in ("", *markers))
 
 
-ROTATIONS = {
-    "large_rows": recipe("cookbook-keys.md", 'rows = {"ada"') + """
+def test_rewrapping_many_and_large_rows(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
+    run = functools.partial(run_with_file, shop, make_node(), tmp_path, "python")
+    shell(blocks(COOKBOOK, "sh")[1], tmp_path)
+    run(recipe('rows = {"ada"') + """
+import pickle
 for n, size in enumerate([0] * 300 + [5000] * 300 + [1 << 20]):
     rows[str(n)] = kms.encrypt("cards", bytes(size), associated_data=str(n))
-    rows[str(n)] = memoryview(rows[str(n)]).cast("c")  # As psycopg2 returns bytea.
-""" + recipe("cookbook-keys.md", "def rewrap_rows") + """
+Path("rows").write_bytes(pickle.dumps(rows))
+""")
+    shell("novakmsctl app key rotate cards; novakmsctl app key activate cards", tmp_path)
+    run(recipe("def rewrap_rows") + """
+import pickle
+rows = pickle.loads(Path("rows").read_bytes())
+rows = {user: memoryview(row).cast("c") for user, row in rows.items()}  # As psycopg2 returns bytea.
+assert (rewrap_rows(1), rewrap_rows(1)) == (602, 0)
 assert {novakms.ciphertext_version(row) for row in rows.values()} == {2}
-""",
-    "tokens": recipe("cookbook-keys.md", "def issue(", "import jwt") + """
-old = issue("ada")
-kms.rotate_key("tokens")
-assert subject_of(old, kms.jwks("tokens")) == "ada"
-kms.disable_key("tokens", 1)
-assert subject_of(issue("grace"), kms.jwks("tokens")) == "grace"
-assert jwt.get_unverified_header(old)["kid"] == "1" != kms.jwks("tokens")["keys"][0]["kid"]
-""",
-    "a_key_of_the_new_generation": recipe("generations.md") + """
-kms.create_key("cards", "xaes-256-gcm")
-kms.put("card", kms.encrypt("cards", "4111 1111 1111 1111"))
-kms.put("note", encrypt_note(b"pay ada", generation=0))
-""" + recipe("generations.md", "def move_key", 'move_key("cards")')}
+assert kms.decrypt("cards", rows["ada"], associated_data="ada") == b"4111 1111 1111 1111"
+""")
 
 
-@pytest.mark.parametrize("case", ROTATIONS)
-def test_the_rotation_recipes_on_other_data(shop: Workshop, make_node: Any, path: Path,
-                                            case: str) -> None:
-    node = make_node()
-    shell(blocks("docs/developers/generations.md", "sh")[0], shop.dir, KMS_DIR=node.dir)
-    with agent(node, path):
-        shop.run_example("python", ROTATIONS[case], NOVAKMS_SOCKET=path, KEY_GENERATION="1")
-        if case == "tokens":
-            source, = (s for s in blocks("docs/developers/cookbook-keys.md", "go") if "func issue(" in s)
-            source = source.replace('"tokens"', '"go-tokens"')  # The recipe must create its own key.
-            token, jwks = shop.run_example("go", source, NOVAKMS_SOCKET=path, KEY_GENERATION="1").split()
-            verify = f"import jwt; print(jwt.decode({token!r}, jwt.PyJWKSet.from_dict({jwks})"
-            verify += f"[jwt.get_unverified_header({token!r})['kid']].key, ['ES256'])['sub'])"
-            assert shop.run_example("python", verify) == "ada\n"
-
-
-def test_typescripts_tokens_follow_a_rotation(shop: Workshop, make_node: Any, path: Path) -> None:
-    source, = (block for block in blocks("docs/developers/cookbook-keys.md", "js") if "jose" in block)
-    source += """
-const old = await issue("old");
-await kms.rotateKey("tokens");
-console.log(await subjectOf(old, await kms.jwks("tokens")));
-await kms.disableKey("tokens", 1);
-for (const token of [await issue("new"), old])
+def test_tokens_follow_a_rotation(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
+    run = functools.partial(run_with_file, shop, make_node(), tmp_path)
+    python = recipe("def issue(", "import jwt")
+    js, = (block for block in blocks(COOKBOOK, "js") if "jose" in block)
+    go, = (block for block in blocks(COOKBOOK, "go") if "func issue(" in block)
+    shell(blocks(COOKBOOK, "sh")[1], tmp_path)
+    old = run("python", python + 'print(issue("old"))').strip()
+    js += f"""
+for (const token of [await issue("new"), "{old}"])
   console.log(await subjectOf(token, await kms.jwks("tokens")).catch((error) => error.code));
 """
-    with agent(make_node(), path):
-        printed = shop.run_example("js", source, NOVAKMS_SOCKET=path, KEY_GENERATION="0")
-    assert printed.split() == ["ada", "old", "new", "ERR_JWKS_NO_MATCHING_KEY"]
+    shell("novakmsctl app key rotate tokens; novakmsctl app key activate tokens", tmp_path)
+    assert run("js", js).split() == ["ada", "new", "old"]
+    shell("novakmsctl app key retire tokens --version 1", tmp_path)
+    assert run("js", js).split() == ["ada", "new", "ERR_JWKS_NO_MATCHING_KEY"]
+    token, jwks = run("go", go).split()
+    assert run("python", python + f"print(subject_of({token!r}, {jwks}))") == "ada\n"
 
 
-def test_the_recipe_for_a_new_generation(shop: Workshop, make_node: Any, chain: chains.Chain,
-                                         path: Path) -> None:
-    page, node = "docs/developers/generations.md", make_node()
-    start, before, *after = blocks(page, "python")
-    old = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "treasury", 2, 1))
-    chain.fund(old)
-    funds = int(chain.rpc("eth_getBalance", old, "latest"), 16)
+def test_moving_keys_by_hand(shop: Workshop, make_node: Any, path: Path) -> None:
+    node = make_node()
+    start, *moves = blocks("docs/reference/manual-keys.md", "python")
+    before = """
+kms.create_key("cards", "xaes-256-gcm", generation=0)
+kms.put("note", encrypt_note(b"pay ada", generation=0))
+"""
     check = """
-try:
-    kms.decrypt("cards", bytes.fromhex(os.environ["STALE"]))
-    raise SystemExit("the old ciphertext still decrypts")
-except novakms.Error as error:
-    assert "disabled" in str(error)
-assert kms.get("note")[0] == kms.get("card")[4] == 1
+assert kms.get("note")[0] == 1 and decrypt_note(kms.get("note"), oldest_generation=1) == b"pay ada"
+assert move_key("cards") == 2 and kms.describe_key("cards").generation == 1
+kms.create_key("later", "xaes-256-gcm")
+assert move_key("later") == 1
 """
     with agent(node, path):
-        env = {"NOVAKMS_SOCKET": path, "KMS_DIR": node.dir, "RPC_URL": chain.url,
-               "no_proxy": "127.0.0.1"}
-        env["STALE"] = shop.run_example("python", start + before + 'print(kms.get("card").hex())', **env)
-        shell(blocks(page, "sh")[0], shop.dir, **env)
+        shop.run_example("python", start + before, NOVAKMS_SOCKET=path)
+        ctl(node, "rotate", "--yes")
         # Every step is safe to run again.
-        printed = shop.run_example("python", start + "".join(after) * 2 + check, **env)
-    new, = set(re.findall(r"the treasury is now (0x\w+)", printed.lower()))
-    assert new != old and int(chain.rpc("eth_getBalance", new, "latest"), 16) > 0.99 * funds
+        shop.run_example("python", start + ("".join(moves) + check) * 2, NOVAKMS_SOCKET=path)
 
 
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:

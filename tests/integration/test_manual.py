@@ -27,14 +27,22 @@ def reader(tmp_path_factory: pytest.TempPathFactory, node: Node) -> manual.Reade
     return made
 
 
-def test_the_readmes_commands_and_program_use_one_wallet(reader: manual.Reader, node: Node) -> None:
-    commands, = blocks("README.md", "sh")
-    printed = shell(commands, reader.clone).split()
-    address, signature = reader.run_recipes(blocks("README.md", "python")).split()
-    wallet = ctl(node, "public-key", "wallet")
-    assert printed[-1] == address == wallet["address"]
+def test_the_readmes_commands_and_program(reader: manual.Reader, node: Node) -> None:
+    (reader.clone / "app.py").write_text(blocks("README.md", "python")[0])
+    commands = "".join(blocks("README.md", "sh")).replace("build/env/", f"{reader.dir}/env/")
+    *_, signed, card = shell(commands, reader.clone).splitlines()
+    address, signature = signed.split()
+    wallet = ctl(node, "public-key", "users#ada@example.com", "--version", "1")
+    assert address == wallet["address"] and card == "4111 1111 1111 1111"
     key = ecdsa.VerifyingKey.from_string(bytes.fromhex(wallet["public_key"][2:]), ecdsa.SECP256k1)
     assert key.verify(bytes.fromhex(signature)[:64], b"paid in full", hashlib.sha256)
+
+
+def test_the_way_to_an_image_is_short_and_needs_no_manual_key_management() -> None:
+    pages = "README.md", "docs/concepts.md", manual.TUTORIAL
+    text = "".join((ROOT / page).read_text() for page in pages)
+    assert len(text.split()) <= 4500
+    assert re.findall(r"(?i)generation|kdf|durability|confirm.?reuse|selector|\w@\d", text) == []
 
 
 def test_the_tutorial(reader: manual.Reader) -> None:
@@ -43,32 +51,30 @@ def test_the_tutorial(reader: manual.Reader) -> None:
 
 @pytest.mark.parametrize("dockerfile", blocks(manual.TUTORIAL, "dockerfile"),
                          ids=["python", "node", "go"])
-def test_the_tutorials_entry_points_fit_the_agent(reader: manual.Reader, dockerfile: str) -> None:
-    """sdk_install_static.py runs the other steps."""
-    dockerfile = dockerfile.replace("\\\n", "")
+def test_the_tutorials_images_need_only_the_application_file(dockerfile: str) -> None:
+    """sdk_install_static.py builds and runs them."""
     program, *words = json.loads(dockerfile.split("ENTRYPOINT")[1])
-    options = words[:words.index("--"):2]
-    assert program.endswith("/novakms-agent")
-    assert options and set(options) <= set(reader.run("novakms-agent --help").split())
-    assert words[words.index("--wait") + 1] == "1d"
+    assert program.endswith("/novakms-agent") and words[:3] == ["--app", "/app/novakms.app", "--"]
+    assert re.search(r"\nWORKDIR /app\n(.*\n)*COPY .*novakms.app \./\n", dockerfile.split("FROM ")[-1])
     production = (ROOT / "Dockerfile").read_text()
     assert all("\nWORKDIR /" in text.split("\nFROM ")[-1] for text in (dockerfile, production))
     # The platform's runtime may apply USER, and only root can lock memory in an enclave.
     assert all("\nUSER " not in text for text in (dockerfile, production))
+
+
+def test_the_agents_options_name_the_production_cluster() -> None:
+    words = (ROOT / "docs/reference/manual-keys.md").read_text().split()
+    production = (ROOT / "Dockerfile").read_text()
     for option, argument in ("--registry", "APP_REGISTRY"), ("--kms-app-id", "APP_ID"):
         assert f"ARG NOVA_KMS_{argument}={words[words.index(option) + 1]}\n" in production
 
 
-def test_the_recipes_start_before_registration(reader: manual.Reader,
-                                               make_node: Callable[[], Node]) -> None:
-    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("\\\n", "")
-    _, *options, _, _ = json.loads(dockerfile.split("ENTRYPOINT")[1])
-    start, *recipes = blocks("docs/developers/cookbook-keys.md", "python")
-    source = start + "".join(re.findall(r"^kms.create_key.*\n", "".join(recipes), re.M))
-    source += "print(*(key.name for key in kms.list_keys()))"
-    entrypoint = [harness.program("novakms-agent"), *options, f"{reader.dir}/env/bin/python", "-Bc",
-                  source]
-    assert {"cards", "wallet"} < set(manual.run_before_registration(entrypoint, make_node()).split())
+def test_the_image_starts_before_registration(reader: manual.Reader,
+                                              make_node: Callable[[], Node]) -> None:
+    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("/app/", f"{reader.dir}/")
+    _, *words, _ = json.loads(dockerfile.split("ENTRYPOINT")[1])
+    entrypoint = [harness.program("novakms-agent"), *words, "-Bc", *blocks("README.md", "python")]
+    assert manual.run_before_registration(entrypoint, make_node()).endswith("4111 1111 1111 1111\n")
 
 
 def test_the_rust_page_shows_the_tested_program() -> None:

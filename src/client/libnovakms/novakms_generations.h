@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls of libnovakms that derive keys from a chosen generation of the master secret. Each rotation of
  * the master secret adds a generation. novakms_derive always uses generation 0, so its keys never change.
- * docs/developers/generations.md is the guide.
+ * docs/reference/manual-keys.md is the guide.
  *
  * What novakms.h says about threads, ownership, timeouts, results and asynchronous calls applies here too.
  * The result's newest_generation is the newest that the responding node uses.

@@ -10,7 +10,7 @@
  * key has versions 1, 2, ... In arguments, version 0 means the newest.
  *
  * To sign, decrypt, rewrap or get a public key with a version whose generation the key's record has
- * lost, pass NAME@GENERATION or NAME@0xPUBLIC_KEY as the name (docs/developers/generations.md).
+ * lost, pass NAME@GENERATION or NAME@0xPUBLIC_KEY as the name (docs/reference/manual-keys.md).
  *
  * Errors, besides those of any call:
  *   NOT_FOUND            there is no such key, version or secret.
