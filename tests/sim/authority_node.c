@@ -173,6 +173,7 @@ void authority_boot(struct authority_node *n) {
                                          .head_lag_ms_max = 10000,
                                          .voter_silence_ms = 5 * AUTHORITY_ROUND_MS,
                                          .leave_ms = AUTHORITY_LEAVE_MS,
+                                         .distrusts_gaps = n->world->requires_approval,
                                          .members_age_max_ms = AUTHORITY_TTL_MS };
     ASSERT(bootstrap_init(&n->bootstrap, &bootstrap).err == E_OK);
     ASSERT(replica_init(&n->replica, &replica).err == E_OK);

@@ -170,7 +170,8 @@ static void note_self(struct replica *r, uint64_t id) {
 /* Rule C6. Between two reads that far apart, this node may have been unlisted for long enough to count as gone. */
 static void note_gap(struct replica *r, uint64_t now_ms) {
     const struct membership *ms = &r->membership;
-    if (ms->has_list && ms->cfg.voter_silence_ms != 0 && now_ms - ms->list_ms >= ms->cfg.leave_ms) {
+    if (r->cfg.distrusts_gaps && ms->has_list && ms->cfg.voter_silence_ms != 0 &&
+        now_ms - ms->list_ms >= ms->cfg.leave_ms) {
         absence_begin_return(r);
     }
 }

@@ -66,8 +66,11 @@ struct replica_cfg {
      * set, and all listed members count. */
     uint32_t voter_silence_ms;
     /* Within this time a live member notices that the registry no longer lists it, and leaves
-     * service. A node whose reads are that far apart may have been unlisted (rule C6). */
+     * service. */
     uint32_t leave_ms;
+    /* Rule C6: after reads that are leave_ms apart, the node assumes that it was unlisted in between. That costs
+     * availability, and protects only if whoever controls the registry cannot take the secret anyway. */
+    bool distrusts_gaps;
     /* How long tombstones wait for a silent member, provided that a majority of the voters
      * responds. 0: for ever. */
     uint64_t silent_keep_ms;

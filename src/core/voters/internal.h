@@ -62,6 +62,8 @@ bool quorum_holds_with_successors(const struct voters *v, const struct voters_qu
 bool quorum_is_majority_enough(const struct voters *v);
 /* Returns true if so many voters are gone or returning that no read quorum is left. */
 bool quorum_is_lost(const struct voters *v, const struct voter *toggled);
+/* Returns the index of the voter that replaces a lost set, or the number of voters if all are gone. */
+uint32_t quorum_founder_idx(const struct voters *v);
 /* Rule C2. Returns true if a majority of the set has the previous set's data. */
 bool quorum_is_settled(const struct voters *v);
 /* Returns false if no write quorum would have caught up even after pulling every voter that is not gone. */

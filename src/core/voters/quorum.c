@@ -118,13 +118,14 @@ static bool is_read_quorum(struct count count) {
     return count.yes + majority(count.all - bypassed) > count.all;
 }
 
-/* Returning voters count for a write only within a read quorum, which would reveal a later set. */
+/* A lost set acknowledges nothing, because its loss may never be recorded. Returning voters count for a write only
+ * within a read quorum, which would reveal a later set. */
 static bool is_enough(struct count count, bool is_read) {
     if (is_read) {
         return is_read_quorum(count);
     }
     const uint32_t yes = is_read_quorum(count) ? count.yes : count.yes - count.returning;
-    return yes >= majority(count.all - count.gone);
+    return count.gone < majority(count.all) && yes >= majority(count.all - count.gone);
 }
 
 static void count_voter(const struct voters *v, const struct voter *voter,
@@ -180,6 +181,22 @@ bool quorum_is_lost(const struct voters *v, const struct voter *toggled) {
     struct count count = count_voters(v, toggled, &q);
     count.yes = count.all - count.gone; /* Including unlisted voters that are not gone yet. */
     return !is_read_quorum(count);
+}
+
+uint32_t quorum_founder_idx(const struct voters *v) {
+    const struct voter_set *set = &v->set;
+    uint32_t first = set->count;
+    uint32_t first_returning = set->count;
+    uint32_t gone_count = 0;
+    for (uint32_t i = set->count; i-- > 0;) {
+        const bool is_gone = quorum_is_gone(v, &set->voters[i]);
+        gone_count += is_gone ? 1 : 0;
+        first = is_gone ? first : i;
+        first_returning = !is_gone && is_returning(v, &set->voters[i], false) ? i : first_returning;
+    }
+    /* A node of 0.3.0 takes a set for lost only if a majority is gone, and is never returning. */
+    return gone_count < majority(set->count) && first_returning < set->count ? first_returning
+                                                                             : first;
 }
 
 uint32_t voters_read_count(const struct voters *v) {
@@ -409,10 +426,16 @@ bool voters_have_majority(const struct voters *v, struct status *why) {
     if (v->ms->cfg.voter_silence_ms == 0 || is_enough(count, false)) {
         return true;
     }
+    if (count.gone >= majority(count.all)) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "a majority of the voters is gone; the rest are replacing the voter set");
+        return false;
+    }
     char ids[VOTERS_IDS_BYTES];
     const bool is_complete = list_lifeless(v, ids);
-    status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters respond; %s%s%s",
+    status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters respond%s; %s%s%s",
                count.yes, count.all - count.gone,
+               count.returning > 0 ? ", and some may have been unlisted meanwhile" : "",
                ids[0] == '\0' ? "the others may still be running"
                               : "stop on chain those that have exited: instances",
                ids, is_complete ? "" : " ...");

@@ -128,10 +128,7 @@ static bool replace_lost(struct voters *v) {
         v->lost_turn = v->news_turn;
         return false;
     }
-    uint32_t first = 0;
-    while (first < set->count && quorum_is_gone(v, &set->voters[first])) {
-        first++;
-    }
+    const uint32_t first = quorum_founder_idx(v);
     bool is_any_left = first < set->count;
     bool is_first = is_any_left ? quorum_is_self(v, &set->voters[first]) : is_first_of_all(v, true);
     if (!is_first || !has_remaining_data(v, is_any_left)) {

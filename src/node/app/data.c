@@ -86,6 +86,7 @@ static RC make_replica(struct node *node) {
         .clock_skew_ms = (uint32_t)config->clock_skew_max_ms,
         .voter_silence_ms = node->env.cfg->is_on_chain ? silence_ms(interval_ms) : 0,
         .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
+        .distrusts_gaps = config->custodians.requires_approval,
         .silent_keep_ms = config->tombstone_retention_ms,
         .head_lag_ms_max = HEAD_LAG_MS_MAX,
         .kms_generations = config->kms_generations,

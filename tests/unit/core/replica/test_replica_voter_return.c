@@ -60,6 +60,39 @@ static void test_two_voters_are_listed_in_turn(void **state) {
     }
 }
 
+static void test_without_approval_a_gap_costs_nothing(void **state) {
+    (void)state;
+    open_as(2, ~0U, (struct how){ .leave_ms = LEAVE_MS, .trusts_gaps = true });
+    live_reading(1, 0, 2 * LEAVE_MS);
+    assert_true(is_proven(&c.nodes[0], 1));
+    set_registry(1);
+    live_reading(1, ~0U, LONG_MS);
+    expect_voters(1, "1 ");
+    expect_no_loss();
+    cluster_close(&c);
+}
+
+/* A host can delay the recording of the loss for as long as it likes. Here the survivor takes no step. */
+static void test_a_lost_set_acknowledges_nothing(void **state) {
+    (void)state;
+    struct status why;
+    open_cluster(3);
+    set_registry(1);
+    for (uint32_t ms = 0; ms <= LEAVE_MS; ms += REFRESH_MS) {
+        pass_ms(REFRESH_MS);
+        node_list(&c.nodes[0], c.listed, FIXTURE_NODES_MAX);
+    }
+    pass_ms(REFRESH_MS);
+    node_list(&c.nodes[0], c.listed, FIXTURE_NODES_MAX);
+    assert_false(replica_has_lost_majority(c.nodes[0].replica));
+    assert_false(replica_can_agree(c.nodes[0].replica, &why));
+    assert_non_null(strstr(why.text, "a majority of the voters is gone"));
+    live_reading(1, ~0U, SILENCE_MS);
+    assert_true(replica_has_lost_majority(c.nodes[0].replica));
+    assert_true(is_acked(&c.nodes[0], 1));
+    cluster_close(&c);
+}
+
 static void test_a_completed_return_leaves_no_trace(void **state) {
     (void)state;
     open_cluster(2);
@@ -183,6 +216,8 @@ static void test_returning_voters_do_not_catch_up_with_each_other(void **state) 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_two_voters_are_listed_in_turn),
+        cmocka_unit_test(test_without_approval_a_gap_costs_nothing),
+        cmocka_unit_test(test_a_lost_set_acknowledges_nothing),
         cmocka_unit_test(test_a_completed_return_leaves_no_trace),
         cmocka_unit_test(test_no_node_can_read_the_registry),
         cmocka_unit_test(test_two_of_three_suffice_after_an_outage),
