@@ -270,3 +270,10 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         ctl(check)  # That entry does not descend from the master secret.
         net.append_generation(3, "0x" + "55" * 32, newest_hash, "0x" + "44" * 32)
         assert "the chain has generation 3" in ctl(check, UNAVAILABLE)
+        skip = ["rotate", "--skip", "3", "--yes", *shlex.split(owner)]
+        eventually("it is skipped", lambda: user.run(*skip, code=None).returncode == DONE, every_s=0.2)
+        eventually("the skip counts", lambda: run(*shlex.split(check)).returncode == DONE,
+                   every_s=0.2)
+        assert "two branches" in ctl(f"app pin {rpc} {measured}", PERMISSION)
+        signer = json.loads(ctl("app show --json"))["signer"]
+        assert "up to date" in ctl(f"app pin {rpc} {measured} --signer {signer}")

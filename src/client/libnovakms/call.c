@@ -110,6 +110,7 @@ static struct novakms_result *read_checked(struct client_call *call,
     /* The channel has unpacked the response for this call alone. */
     const struct rc rc =
         call->client->hooks->check(call, (ProtobufCMessage *)(uintptr_t)message, &why);
+    call->maybe_executed = call->maybe_executed || (rc.err != E_OK && !call->is_read);
     return rc.err == E_OK ? read_answer(call, message) : failed_result(call, &why);
 }
 
@@ -146,14 +147,10 @@ static struct client_try failed_try(const struct client_call *call,
         .is_read = call->is_read,
         .is_idempotent = call->is_idempotent,
         .has_stamp = outcome->has_stamp,
+        .is_slow = call->has_head_start && outcome->executed == RPC_NOT_EXECUTED &&
+                   outcome->status.code == STATUS_DEADLINE_EXCEEDED,
         .is_cut = call->has_share && outcome->status.code == STATUS_DEADLINE_EXCEEDED,
     };
-}
-
-/* Returns true if only the server's head start has expired, so it may still connect. */
-static bool is_slow(const struct client_call *call, const struct rpc_outcome *outcome) {
-    return call->has_head_start && outcome->executed == RPC_NOT_EXECUTED &&
-           outcome->status.code == STATUS_DEADLINE_EXCEEDED;
 }
 
 /* Prefers a slow server that has connected by now, then an untried one (including members without a
@@ -240,7 +237,7 @@ static void note_failure(struct client_call *call, const struct client_try *fail
     if (rank == CLIENT_RANK_REJECTED) {
         text_copy(outcome->status.text, call->rejection, sizeof(call->rejection));
     }
-    if (is_slow(call, outcome)) {
+    if (failed->is_slow) {
         call->slow_mask |= 1u << call->server_idx;
         call->head_start_count++;
     }

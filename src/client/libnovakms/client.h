@@ -239,7 +239,7 @@ struct client_call {
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */
     enum client_rank rank;
-    struct rpc_outcome failure;         /* The one to report, unless rank is CLIENT_RANK_NONE. */
+    struct rpc_outcome failure;         /* The one to report, after a failed attempt. */
     char rejection[NOVAKMS_TEXT_BYTES]; /* Why a server was last rejected, or empty. */
     size_t server_idx;
     uint64_t channel_call_id;     /* 0: on no channel. */

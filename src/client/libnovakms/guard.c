@@ -28,7 +28,11 @@ void guard_see(struct guard_seen *seen, const Novakms__V1__KeyInfo *record) {
     if (record->enabled_unix_ms > seen->enabled_unix_ms) {
         *seen = (struct guard_seen){ disabled, record->enabled_unix_ms };
     } else if (disabled > seen->disabled_version) {
-        seen->disabled_version = disabled; /* A restore may bring the known enable back. */
+        /* A restore may bring back a known enable, or one from before this record was created. */
+        const uint64_t known_unix_ms = seen->enabled_unix_ms;
+        *seen = (struct guard_seen){ disabled, record->created_unix_ms > known_unix_ms
+                                                   ? record->created_unix_ms - 1
+                                                   : known_unix_ms };
     }
 }
 
@@ -233,6 +237,11 @@ static RC bind_rotate(const struct guard *guard, struct guard_call *call, struct
     return FAIL(why, INVALID,
                 "the application file decides the key's versions: run novakmsctl app key rotate %s",
                 call->key->name);
+}
+
+static RC bind_disable(const struct guard *guard, struct guard_call *call, struct status *why) {
+    const uint32_t version = call->bound.disable.version;
+    return version > call->key->newest_version ? check_version(guard, call, version, why) : OK;
 }
 
 static RC bind_encrypt(const struct guard *guard, struct guard_call *call, struct status *why) {
@@ -452,7 +461,7 @@ static const struct guard_method methods[] = {
     { "DescribeKey", NULL, check_describe },
     { "ListKeys", NULL, check_list },
     { "RotateKey", bind_rotate, NULL },
-    { "DisableKey", NULL, check_disable },
+    { "DisableKey", bind_disable, check_disable },
     { "GetSecret", NULL, NULL },
     { "ListSecrets", NULL, NULL },
 };

@@ -38,6 +38,9 @@ bool client_try_may_have_written(const struct client_try *failed) {
 enum client_rank client_policy_rank(const struct client_try *failed) {
     const bool is_transient =
         failed->code == STATUS_UNAVAILABLE || failed->code == STATUS_DEADLINE_EXCEEDED;
+    if (failed->is_slow) {
+        return CLIENT_RANK_NONE;
+    }
     if (client_try_is_rejection(failed)) {
         return CLIENT_RANK_REJECTED;
     }

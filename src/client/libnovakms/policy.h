@@ -21,6 +21,7 @@ struct client_try {
     bool is_idempotent; /* The call is a write that may be executed twice. */
     bool has_stamp;     /* The error carries a timestamp: a write was made, whatever the code. */
     bool is_cut;        /* The attempt timed out, but the call has time left. */
+    bool is_slow;       /* Only the server's head start has expired, so it may still connect. */
 };
 
 enum client_next {
@@ -43,7 +44,7 @@ bool client_try_may_have_written(const struct client_try *failed);
 
 /* How much a failed attempt tells the caller, in ascending order. */
 enum client_rank {
-    CLIENT_RANK_NONE,
+    CLIENT_RANK_NONE,      /* Also a slow server, which gets another attempt. */
     CLIENT_RANK_REJECTED,  /* Anybody may have run that server. */
     CLIENT_RANK_UNREACHED, /* It may be a node that returns, or one of the many that have exited. */
     CLIENT_RANK_TOO_OLD,   /* A node lacks the method. */

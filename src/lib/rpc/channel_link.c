@@ -304,6 +304,12 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
         }
     }
     if (!link->is_open) {
+        /* A server that has proved nothing must not make the caller think that a record is missing, or exists. */
+        const enum status_code code = outcome.status.code;
+        if (code != STATUS_PERMISSION_DENIED && code != STATUS_UNAUTHENTICATED &&
+            code != STATUS_RESOURCE_EXHAUSTED) {
+            outcome.status.code = STATUS_UNAVAILABLE;
+        }
         fail_screening(link, &outcome);
         return;
     }

@@ -435,6 +435,22 @@ static void test_an_unscreened_server_cannot_end_a_call(void **state) {
     close_world(w);
 }
 
+static void claim_absence(struct scripted_server *s, struct net_conn *conn) {
+    (void)s;
+    scripted_goaway(conn, 0, STATUS_NOT_FOUND, "no such key");
+}
+
+static void test_an_unscreened_server_cannot_report_an_absence(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    w->servers[0].on_open = claim_absence;
+    w->servers[0].on_frame = NULL;
+    assert_int_equal(novakms_require_measurements(w->client, SOME_MEASUREMENT, NULL, NULL),
+                     NOVAKMS_OK);
+    get_expecting(w, NOVAKMS_UNAVAILABLE, "no such key");
+    close_world(w);
+}
+
 /* The client infers the reason from this text, as it does for a node that sends none. */
 static void answer_pending(const struct scripted_request *r) {
     if (is_screening(r)) {
@@ -517,6 +533,7 @@ int main(void) {
         cmocka_unit_test(test_an_unscreened_server_cannot_end_a_call),
         cmocka_unit_test(test_an_unscreened_server_cannot_hide_a_pending_check),
         cmocka_unit_test(test_an_unscreened_server_cannot_hide_an_unready_node),
+        cmocka_unit_test(test_an_unscreened_server_cannot_report_an_absence),
         cmocka_unit_test(test_a_screening_times_out),
     };
     return cmocka_run_group_tests_name("client_failover", tests, NULL, NULL);

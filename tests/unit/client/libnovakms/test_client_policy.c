@@ -102,6 +102,9 @@ static const struct {
     unsigned level;
     struct client_try failed;
 } failures[] = {
+    { "a slow server",
+      0,
+      { STATUS_DEADLINE_EXCEEDED, RPC_NOT_EXECUTED, .is_cut = true, .is_slow = true } },
     { "another wallet",
       1,
       { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .refusal = RPC_REFUSED_IN_HANDSHAKE } },

@@ -218,7 +218,7 @@ static enum ctl_exit report(const struct ctl_options *o, struct check *c) {
     size_t len = 0;
     FILE *plan = open_memstream(&c->plan, &len);
     if (plan != NULL) {
-        ctl_plan_write(plan, o, &c->doc, c->signers.newest);
+        ctl_plan_write(plan, o, &c->doc, &c->signers);
     }
     if (plan == NULL || fclose(plan) != 0 || c->lacks_memory) {
         ctl_complain("out of memory.");

@@ -122,9 +122,15 @@ static void tell_rotated(const struct edit *e) {
         printf("It is current, because all other versions are retired.\n" DEPLOY);
         return;
     }
-    printf("Nothing changes for users: version %" PRIu32 " is still current.\n"
-           "Next: commit the file, and deploy it. Once every running image has it:\n  ",
+    printf("Nothing changes for users: version %" PRIu32 " is still current.\n",
            key->current_version);
+    if (key->is_public) {
+        printf("But whoever fetches the public key from a node without naming a version gets the "
+               "new one\n"
+               "once it is deployed. Have them name version %" PRIu32 " first.\n",
+               key->current_version);
+    }
+    printf("Next: commit the file, and deploy it. Once every running image has it:\n  ");
     ctl_app_put_command(stdout, &e->doc, "key activate %s", key->name);
     printf("\n");
 }
@@ -224,6 +230,10 @@ static void tell_retired(const struct edit *e) {
            is_signing(key)              ? "move all funds and rights away from the former addresses"
            : key->type == NAMED_KEY_AGE ? "encrypt all data again, to the current recipient"
                                         : "rewrap all data, including its backups");
+    if (key->is_public) {
+        printf("Nodes publish the retired public keys until the owner runs `novakmsctl key "
+               "disable`.\n");
+    }
 }
 
 enum ctl_exit ctl_app_key_retire(const struct ctl_options *o) {

@@ -47,7 +47,15 @@ static enum ctl_exit require_newest(const struct ctl_signers *signers, const str
 /* Finds the signer to pin, which is the newest of *out. The file's present signer has no say in that. */
 static enum ctl_exit find_signers(const struct ctl_options *o, struct ctl_signers *out) {
     if (o->signer == NULL) {
-        return ctl_signers_ask(o, out);
+        const enum ctl_exit code = ctl_signers_ask(o, out);
+        if (code == CTL_DONE && out->is_forked) {
+            ctl_complain(
+                "the chain has two branches of the master secret, and an attacker may have made "
+                "the one that these nodes use. Ask the cluster's operator for the signer of "
+                "the last real rotation, and pass it as --signer 0x...");
+            return CTL_PERMISSION;
+        }
+        return code;
     }
     struct wallet given = { 0 };
     if (text_read_wallet(text_setting(o->signer), &given).err == E_OK && !wallet_is_zero(&given)) {

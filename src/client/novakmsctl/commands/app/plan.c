@@ -18,7 +18,8 @@ uint32_t ctl_plan_last_old_version(const struct app_key *key, uint32_t newest) {
     return last > key->retired_version ? last : 0;
 }
 
-static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_document *doc) {
+static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_document *doc,
+                      bool needs_signer) {
     const struct cli_where *where = &o->where;
     const char *variable = text_variable("NOVAKMS_RPC_URL");
     /* The URL may contain an API key, and this output often goes to a public log. */
@@ -27,7 +28,13 @@ static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_d
     if (needs_url) {
         (void)fputs("# Set RPC_URL to the URL of --rpc-url.\n", out);
     }
-    ctl_app_put_command(out, doc, "pin%s", needs_url ? " --rpc-url \"$RPC_URL\"" : "");
+    if (needs_signer) {
+        (void)fputs(
+            "# The chain has two branches. Set SIGNER to the signer that the operator names.\n",
+            out);
+    }
+    ctl_app_put_command(out, doc, "pin%s%s", needs_signer ? " --signer \"$SIGNER\"" : "",
+                        needs_url ? " --rpc-url \"$RPC_URL\"" : "");
     ctl_app_put_option(out, "cluster", o->cluster.file == NULL ? NULL : o->cluster.path);
     ctl_app_put_option(out, "dev-dir", where->dev_dir);
     ctl_app_put_option(out, "server", where->server);
@@ -70,11 +77,12 @@ static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newes
 }
 
 void ctl_plan_write(FILE *out, const struct ctl_options *o, const struct ctl_document *doc,
-                    uint32_t newest) {
+                    const struct ctl_signers *signers) {
+    const uint32_t newest = signers->newest;
     static const char deploy[] = "# Commit the file, and deploy it.\n";
     const bool moves_pin = doc->file.signer_generation < newest;
     if (moves_pin) {
-        write_pin(out, o, doc);
+        write_pin(out, o, doc, signers->is_forked);
     }
     if (write_step(out, doc, newest, STEP_ROTATE, "") || moves_pin) {
         (void)fputs(deploy, out);

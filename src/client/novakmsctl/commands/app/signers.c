@@ -242,21 +242,46 @@ static bool has_skipped(const rotation_view *view, uint32_t number) {
     return false;
 }
 
+/* Marks the entries that descend from the master secret. */
+static void mark_descendants(const struct on_chain *chain, bool descends[static GENERATION_MAX]) {
+    const struct generation_list *list = &chain->generations.latest;
+    for (size_t i = 0; i < list->count; i++) {
+        const uint8_t *parent = list->at[i].parent_hash;
+        descends[i] = generation_hash_equal(parent, chain->cluster.secret_hash);
+        for (size_t k = 0; k < i; k++) {
+            descends[i] =
+                descends[i] || (descends[k] && generation_hash_equal(parent, list->at[k].hash));
+        }
+    }
+}
+
 /* Returns the newest entry that descends from the master secret and is not among the skips of `view`, or 0. */
 static uint32_t find_newest(const struct on_chain *chain, const rotation_view *view) {
     const struct generation_list *list = &chain->generations.latest;
     bool descends[GENERATION_MAX] = { false };
     uint32_t newest = 0;
+    mark_descendants(chain, descends);
     for (size_t i = 0; i < list->count; i++) {
-        const struct generation_entry *entry = &list->at[i];
-        descends[i] = generation_hash_equal(entry->parent_hash, chain->cluster.secret_hash);
-        for (size_t k = 0; k < i; k++) {
-            descends[i] = descends[i] || (descends[k] && generation_hash_equal(entry->parent_hash,
-                                                                               list->at[k].hash));
-        }
-        newest = descends[i] && !has_skipped(view, entry->number) ? entry->number : newest;
+        newest =
+            descends[i] && !has_skipped(view, list->at[i].number) ? list->at[i].number : newest;
     }
     return newest;
+}
+
+/* Returns true if a descendant of the master secret is neither the used generation nor one of its ancestors. */
+static bool is_forked(const struct on_chain *chain, uint32_t used) {
+    const struct generation_list *list = &chain->generations.latest;
+    bool descends[GENERATION_MAX] = { false };
+    mark_descendants(chain, descends);
+    const uint8_t *ancestor = used == 0 ? chain->cluster.secret_hash : list->at[used - 1].hash;
+    for (size_t i = list->count; i-- > 0;) {
+        if (i < used && generation_hash_equal(list->at[i].hash, ancestor)) {
+            ancestor = list->at[i].parent_hash;
+        } else if (descends[i]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static enum ctl_exit compare_generations(const struct ctl_options *o, const struct on_chain *chain,
@@ -283,7 +308,7 @@ static enum ctl_exit compare_generations(const struct ctl_options *o, const stru
 }
 
 static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl_node *lead,
-                                   uint32_t used) {
+                                   struct ctl_signers *signers) {
     static struct on_chain chain;
     const struct ctl_cluster_file *file = o->cluster.file;
     const node_status *status = ctl_node_status(lead);
@@ -322,7 +347,9 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
                      "cluster's operator, who can run `novakmsctl doctor`.");
         return CTL_PERMISSION;
     }
-    return compare_generations(o, &chain, view, used);
+    const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
+    signers->is_forked = code == CTL_DONE && is_forked(&chain, signers->newest);
+    return code;
 }
 
 /* ---- Both ---- */
@@ -346,7 +373,7 @@ static enum ctl_exit survey(const struct ctl_options *o, struct ctl_nodes *nodes
     }
     code = compare_nodes(nodes, lead, out);
     out->is_on_chain = !is_development(&o->where);
-    return code == CTL_DONE && out->is_on_chain ? compare_chain(o, lead, out->newest) : code;
+    return code == CTL_DONE && out->is_on_chain ? compare_chain(o, lead, out) : code;
 }
 
 enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out) {

@@ -11,7 +11,10 @@ struct ctl_signers {
     uint32_t newest;
     size_t node_count; /* The nodes that report them. */
     size_t old_count;  /* Those of them that cannot prove a signer to an application. */
-    bool is_on_chain;  /* False for development nodes, which have no chain. */
+    /* The chain has a descendant of the master secret that the nodes' generation does not descend from. Whoever knows
+     * a retired generation can make a genuine node use one of their own, so the nodes cannot say which is real. */
+    bool is_forked;
+    bool is_on_chain; /* False for development nodes, which have no chain. */
 };
 
 /* Makes *o name the cluster of a bound file, and refuses options that name another. Call it once. */

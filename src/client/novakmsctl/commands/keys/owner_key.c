@@ -89,6 +89,11 @@ static enum ctl_exit enable(struct ctl_owner *owner) {
     AUTO(message_free) ProtobufCMessage *response = call(owner, "EnableKey", &request.base, &code);
     const Novakms__V1__OwnerEnableKeyResponse *out =
         (const Novakms__V1__OwnerEnableKeyResponse *)response;
+    if (out != NULL && out->key != NULL && out->key->lowest_enabled_version < request.version) {
+        ctl_warn(
+            "warning: older versions are enabled too, also for agents that had seen them disabled "
+            "before a loss of data. `novakmsctl key disable` disables them again.");
+    }
     return out == NULL ? code : ctl_print_record(owner->o, out->key, NULL);
 }
 
