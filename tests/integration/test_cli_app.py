@@ -249,7 +249,8 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
 
         newest_hash = rotate_master_secret(user, world, owner)
         assert "retired generation" in ctl(f"app pin {rpc} --signer {signer}", PERMISSION)
-        assert net.state["rpc_url"] not in ctl(f"app check {rpc}", OTHER)
+        unmeasured = ctl(f"app check {rpc}", OTHER)
+        assert net.state["rpc_url"] not in unmeasured and '--measurement "$MEASUREMENT"' in unmeasured
         check = f"app check --cluster kms.cluster {measured}"
         text = ctl(check, OTHER)
         assert "Derived keys stay in generation 0" in text and measured in text
@@ -261,6 +262,7 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         while commands:
             ctl(commands.pop(0))
             assert re.findall("(?m)^  novakmsctl (.*)", ctl(check)) == commands
+            ctl(f"{check} --strict", OTHER if commands else DONE)
         assert entries()[-5:] == [
             "signer_generation=1", "derive_generation=0", "derive_kdf=nova-v2",
             "key='cards xaes-256-gcm versions=1@0,2@1 current=2 retired=1'",

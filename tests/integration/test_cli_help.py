@@ -29,7 +29,7 @@ OPTIONS = {
     "app init": f"{NODES} app app-id signer new from kdf generation current",
     "app pin": f"{NODES} app app-id signer",
     "app show": "app",
-    "app check": f"{CALLER} {SIGNING} app permission issued",
+    "app check": f"{CALLER} {SIGNING} app strict permission issued",
     "app key add": "app type per-user public",
     "app key rotate": "app",
     "app key activate": "app version",

@@ -92,11 +92,22 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
     }
 }
 
+static void warn_if_disabled(const struct agent_app *app, const struct app_key *key) {
+    const struct guard_seen *seen = &app->upstream->memory->seen[key - file_of(app)->keys];
+    if (!has_started(app) && key->current_version != 0 &&
+        key->current_version <= seen->disabled_version) {
+        LOG_LIMITED(WARN, "agent.key",
+                    "%s: its current version is disabled; only the app's owner can enable it",
+                    key->name);
+    }
+}
+
 void agent_app_note(void *ctx, const struct keeper_note *note) {
     struct agent_app *app = ctx;
     char line[STATUS_TEXT_BYTES];
     switch (note->event) {
     case KEEPER_CHECKED:
+        warn_if_disabled(app, note->key);
         app->has_conflict[note->key - file_of(app)->keys] = false;
         if (has_started(app)) {
             app->failure.text[0] = '\0'; /* A later outage is logged again. */

@@ -210,7 +210,12 @@ static void forget_failures(struct client_call *call) {
 /* Returns the failure to report. An unreachable server makes it retryable, but a rejected one may explain it. */
 static struct novakms_result *last_failure(struct client_call *call) {
     if (call->rank == CLIENT_RANK_UNREACHED && call->rejection[0] != '\0') {
-        status_lead(&call->failure.status, "%s; and ", call->rejection);
+        call->failure.status.code =
+            STATUS_UNAVAILABLE; /* Also after a timeout: nothing was sent. */
+        /* A timeout during the backoff after a rejection already repeats it. */
+        if (!span_has_prefix(span_str(call->failure.status.text), span_str(call->rejection))) {
+            status_lead(&call->failure.status, "%s; and ", call->rejection);
+        }
     }
     return read_failure(call, &call->failure);
 }

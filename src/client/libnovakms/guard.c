@@ -158,8 +158,8 @@ static RC use_named(const struct guard *guard, struct guard_call *call, uint32_t
 
 static RC check_cipher(const struct guard_call *call, struct status *why) {
     if (call->key->type != NAMED_KEY_XAES_256_GCM) {
-        return REFUSE(why, FAILED_PRECONDITION, "name: a key of type %s has no %s",
-                      named_key_type_name(call->key->type), call->method);
+        return REFUSE(why, FAILED_PRECONDITION, "name: %s is a key of type %s, which has no %s",
+                      call->key->name, named_key_type_name(call->key->type), call->method);
     }
     return OK;
 }

@@ -12,9 +12,13 @@ static RC sign_tls_key(const struct method_call *m, uint32_t generation, struct 
     const struct tls *tls = rpc_call_tls(m->rpc);
     const struct named_key *signer = NULL;
     ENSURE(tls != NULL, INVALID);
+    if (!keys_apps_has_generation(worker->keys, 0)) {
+        return FAIL(why, UNAVAILABLE,
+                    "this node has no master secret: it is starting, or awaits a recovery");
+    }
     if (!keys_apps_has_generation(worker->keys, generation)) {
         return FAIL(why, UNAVAILABLE,
-                    "this node lacks generation %u: it is starting, or has another master secret",
+                    "this node lacks generation %u: it is behind, or has another master secret",
                     generation);
     }
     TRY(keys_named_signer(worker->named, generation, &signer));

@@ -206,6 +206,9 @@ static void print_plan(const struct check *c) {
     while (text_next_line(&rest, &line)) {
         printf("  %.*s\n", (int)line.len, (const char *)line.ptr);
     }
+    if (heading[0] == '\0') {
+        printf("After a leak, add --strict, so that the check fails until all steps are done.\n");
+    }
     if (file->derive_generation < c->signers.newest) {
         printf("\nDerived keys stay in generation %" PRIu32
                ": no command changes them. Replace any that you use\n"
@@ -267,6 +270,11 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
                     "the master secret was rotated. The file pins generation %" PRIu32
                     ", which no longer protects the application.",
                     file->signer_generation);
+    }
+    for (size_t i = 0; i < file->key_count && o->app.is_strict; i++) {
+        if (ctl_plan_last_old_version(&file->keys[i], c->signers.newest) != 0) {
+            add_problem(c, NULL, "%s has a version of a retired generation.", file->keys[i].name);
+        }
     }
     return CTL_DONE;
 }

@@ -124,8 +124,14 @@ static void tell_rotated(const struct edit *e) {
     }
     printf("Nothing changes for users: version %" PRIu32 " is still current.\n",
            key->current_version);
+    if (key->has_generations) {
+        printf("It has the pinned generation, %" PRIu32
+               ". After a leak of the master secret, undo this\n"
+               "and follow `novakmsctl app check`, which moves the pin first.\n",
+               app_key_generation(key, key->newest_version));
+    }
     if (key->is_public) {
-        printf("But whoever fetches the public key from a node without naming a version gets the "
+        printf("Whoever fetches the public key from a node without naming a version gets the "
                "new one\n"
                "once it is deployed. Have them name version %" PRIu32 " first.\n",
                key->current_version);

@@ -13,4 +13,5 @@ struct ctl_app_options {
     const char
         *current[CTL_APP_CURRENT_COUNT_MAX]; /* Lists of NAME=VERSION. Unused ones are NULL. */
     bool is_per_user;
+    bool is_strict;
 };

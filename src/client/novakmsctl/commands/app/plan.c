@@ -28,13 +28,20 @@ static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_d
     if (needs_url) {
         (void)fputs("# Set RPC_URL to the URL of --rpc-url.\n", out);
     }
+    /* The check may run without a measurement, but the new signer must not rest on the registry's word. */
+    const bool needs_measurement =
+        where->rpc_url != NULL && !needs_signer && !ctl_trust_is_chosen(o->trust);
+    if (needs_measurement) {
+        (void)fputs("# Set MEASUREMENT to that of the nodes' present version.\n", out);
+    }
     if (needs_signer) {
         (void)fputs(
             "# The chain has two branches. Set SIGNER to the signer that the operator names.\n",
             out);
     }
-    ctl_app_put_command(out, doc, "pin%s%s", needs_signer ? " --signer \"$SIGNER\"" : "",
-                        needs_url ? " --rpc-url \"$RPC_URL\"" : "");
+    ctl_app_put_command(
+        out, doc, "pin%s%s%s", needs_measurement ? " --measurement \"$MEASUREMENT\"" : "",
+        needs_signer ? " --signer \"$SIGNER\"" : "", needs_url ? " --rpc-url \"$RPC_URL\"" : "");
     ctl_app_put_option(out, "cluster", o->cluster.file == NULL ? NULL : o->cluster.path);
     ctl_app_put_option(out, "dev-dir", where->dev_dir);
     ctl_app_put_option(out, "server", where->server);

@@ -23,6 +23,8 @@ static const struct cli_option options[] = {
       "With --from: the version of a key that the application uses. Repeatable." },
     { "per-user", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_per_user), "",
       "Give each user their own key, and refuse calls that name no user." },
+    { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
+      "Also fail while a key has a version of a retired generation. Use it after a leak." },
 };
 
 static const char *check_init(const struct ctl_options *o) {
@@ -92,7 +94,8 @@ static const struct ctl_option_use pin_options[] = { BINDING_USES, { 0 } };
 static const struct ctl_option_use file_options[] = { { .name = "app" }, { 0 } };
 
 static const struct ctl_option_use check_options[] = {
-    { .name = "app" }, { .name = "permission" }, CTL_SIGNING_USES, { .name = "issued" }, { 0 },
+    { .name = "app" }, { .name = "strict" }, { .name = "permission" },
+    CTL_SIGNING_USES,  { .name = "issued" }, { 0 },
 };
 
 static const struct ctl_option_use add_options[] = {
