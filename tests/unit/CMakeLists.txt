@@ -103,6 +103,7 @@ nova_test(node/features/named_keys/service_keys MODULES feature_named_keys featu
 nova_test(node/features/named_keys/service_generations MODULES feature_named_keys feature_kv)
 nova_test(node/features/recovery/recovery MODULES feature_recovery)
 nova_test(node/features/recovery/recovery_generations MODULES feature_recovery libnovakms LIBRARIES ctl)
+nova_test(client/novakmsctl/ctl_app MODULES libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_backup MODULES formats libnovakms identity LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_doctor MODULES libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_key MODULES feature_recovery libnovakms LIBRARIES ctl)

@@ -1678,7 +1678,7 @@ const ProtobufCMessageDescriptor novakms__v1__version_run__descriptor =
   (ProtobufCMessageInit) novakms__v1__version_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[10] =
+static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[11] =
 {
   {
     "name",
@@ -1800,10 +1800,23 @@ static const ProtobufCFieldDescriptor novakms__v1__key_info__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "disabled_unix_ms",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__KeyInfo, disabled_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__key_info__field_indices_by_name[] = {
   7,   /* field[7] = changed_unix_ms */
   6,   /* field[6] = created_unix_ms */
+  10,   /* field[10] = disabled_unix_ms */
   9,   /* field[9] = enabled_unix_ms */
   5,   /* field[5] = generation */
   2,   /* field[2] = is_public */
@@ -1816,7 +1829,7 @@ static const unsigned novakms__v1__key_info__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__key_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor =
 {
@@ -1826,7 +1839,7 @@ const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor =
   "Novakms__V1__KeyInfo",
   "novakms.v1",
   sizeof(Novakms__V1__KeyInfo),
-  10,
+  11,
   novakms__v1__key_info__field_descriptors,
   novakms__v1__key_info__field_indices_by_name,
   1,  novakms__v1__key_info__number_ranges,

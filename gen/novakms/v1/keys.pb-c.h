@@ -129,13 +129,14 @@ struct  Novakms__V1__KeyInfo
   size_t n_runs;
   Novakms__V1__VersionRun **runs;
   /*
-   * When the app's owner last signed an enable of the key; 0 if never. It tells an enable from a restored record.
+   * When the last enable and the last disable were issued; 0 if never. They tell an enable from a restored record.
    */
   uint64_t enabled_unix_ms;
+  uint64_t disabled_unix_ms;
 };
 #define NOVAKMS__V1__KEY_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__key_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 typedef enum {

@@ -239,7 +239,7 @@ static void note_failure(struct client_call *call, const struct client_try *fail
         call->failure = *outcome;
         explain_unimplemented(call, &call->failure);
     }
-    if (rank == CLIENT_RANK_REJECTED) {
+    if (client_try_is_rejection(failed)) {
         text_copy(outcome->status.text, call->rejection, sizeof(call->rejection));
     }
     if (failed->is_slow) {

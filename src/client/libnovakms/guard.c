@@ -25,14 +25,14 @@ static struct span span_of(ProtobufCBinaryData data) {
 
 void guard_see(struct guard_seen *seen, const Novakms__V1__KeyInfo *record) {
     const uint32_t disabled = record->lowest_enabled_version - 1;
-    if (record->enabled_unix_ms > seen->enabled_unix_ms) {
+    if (record->enabled_unix_ms > seen->known_unix_ms) {
         *seen = (struct guard_seen){ disabled, record->enabled_unix_ms };
-    } else if (disabled > seen->disabled_version) {
-        /* A restore may bring back a known enable, or one from before this record was created. */
-        const uint64_t known_unix_ms = seen->enabled_unix_ms;
-        *seen = (struct guard_seen){ disabled, record->created_unix_ms > known_unix_ms
-                                                   ? record->created_unix_ms - 1
-                                                   : known_unix_ms };
+    }
+    if (disabled > 0 && disabled >= seen->disabled_version) {
+        seen->disabled_version = disabled;
+        if (record->disabled_unix_ms > seen->known_unix_ms) {
+            seen->known_unix_ms = record->disabled_unix_ms;
+        }
     }
 }
 

@@ -12,7 +12,7 @@
  * All zero is the initial state. */
 struct guard_seen {
     uint32_t disabled_version; /* It and all older versions are disabled. */
-    uint64_t enabled_unix_ms;  /* The latest of any record. */
+    uint64_t known_unix_ms;    /* Of the latest disable or enable. Only a later enable counts. */
 };
 
 /* Both are borrowed. */

@@ -42,7 +42,7 @@ enum client_rank client_policy_rank(const struct client_try *failed) {
         return CLIENT_RANK_NONE;
     }
     if (client_try_is_rejection(failed)) {
-        return CLIENT_RANK_REJECTED;
+        return is_transient ? CLIENT_RANK_UNPROVEN : CLIENT_RANK_REJECTED;
     }
     if (failed->code != STATUS_CANCELLED && client_try_may_have_written(failed)) {
         return CLIENT_RANK_UNDECIDED;

@@ -44,8 +44,9 @@ bool client_try_may_have_written(const struct client_try *failed);
 
 /* How much a failed attempt tells the caller, in ascending order. */
 enum client_rank {
-    CLIENT_RANK_NONE,      /* Also a slow server, which gets another attempt. */
-    CLIENT_RANK_REJECTED,  /* Anybody may have run that server. */
+    CLIENT_RANK_NONE,     /* Also a slow server, which gets another attempt. */
+    CLIENT_RANK_REJECTED, /* Anybody may have run that server. */
+    CLIENT_RANK_UNPROVEN, /* Likewise, but it may pass later. It must not lose to a false node's final error. */
     CLIENT_RANK_UNREACHED, /* It may be a node that returns, or one of the many that have exited. */
     CLIENT_RANK_TOO_OLD,   /* A node lacks the method. */
     CLIENT_RANK_SILENT,    /* A node took the request, and then hung or disconnected. */

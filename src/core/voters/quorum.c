@@ -118,7 +118,7 @@ static bool is_read_quorum(struct count count) {
     return count.yes + majority(count.all - bypassed) > count.all;
 }
 
-/* A lost set acknowledges nothing, because its loss may never be recorded. Returning voters count for a write only
+/* Without a majority a set acknowledges nothing, because its loss may never be recorded. Returning voters count for a write only
  * within a read quorum, which would reveal a later set. */
 static bool is_enough(struct count count, bool is_read) {
     if (is_read) {
@@ -194,7 +194,7 @@ uint32_t quorum_founder_idx(const struct voters *v) {
         first = is_gone ? first : i;
         first_returning = !is_gone && is_returning(v, &set->voters[i], false) ? i : first_returning;
     }
-    /* A node of 0.3.0 takes a set for lost only if a majority is gone, and is never returning. */
+    /* A node of 0.3.0 knows no returning voters, and would not found a set because of them. */
     return gone_count < majority(set->count) && first_returning < set->count ? first_returning
                                                                              : first;
 }
@@ -426,16 +426,13 @@ bool voters_have_majority(const struct voters *v, struct status *why) {
     if (v->ms->cfg.voter_silence_ms == 0 || is_enough(count, false)) {
         return true;
     }
-    if (count.gone >= majority(count.all)) {
-        status_set(why, STATUS_UNAVAILABLE,
-                   "a majority of the voters is gone; the rest are replacing the voter set");
-        return false;
-    }
     char ids[VOTERS_IDS_BYTES];
     const bool is_complete = list_lifeless(v, ids);
     status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters respond%s; %s%s%s",
                count.yes, count.all - count.gone,
-               count.returning > 0 ? ", and some may have been unlisted meanwhile" : "",
+               count.gone >= majority(count.all) ? ", and must replace the voter set"
+               : count.returning > 0             ? ", and some may have been unlisted meanwhile"
+                                                 : "",
                ids[0] == '\0' ? "the others may still be running"
                               : "stop on chain those that have exited: instances",
                ids, is_complete ? "" : " ...");

@@ -119,7 +119,7 @@ static bool is_lost(const struct voters *v) {
             (quorum_is_lost(v, &v->set.changed) || !quorum_can_catch_up(v)));
 }
 
-/* So many voters are gone that a write may have existed only on them. The first remaining voter collects
+/* So many voters are gone that a write may have existed only on them. One remaining voter collects
  * the data of the others and founds a new set. Returns true if this call has founded it. */
 static bool replace_lost(struct voters *v) {
     const struct voter_set *set = &v->set;

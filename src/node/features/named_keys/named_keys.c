@@ -44,6 +44,7 @@ static enum service_outcome describe(struct service_call *call, const char *name
     info->n_runs = record->run_count;
     info->runs = list;
     info->enabled_unix_ms = record->enabled_unix_ms;
+    info->disabled_unix_ms = record->disabled_unix_ms;
     info->name = (char *)(uintptr_t)name; /* A response is only read. */
     info->type = (Novakms__V1__KeyType)record->type;
     info->is_public = record->is_public;

@@ -322,19 +322,24 @@ static void test_a_record_is_shown_as_declared_and_its_disable_stays(void **stat
 
 static void test_only_a_new_enable_ends_a_disable(void **state) {
     (void)state;
-    static const uint32_t steps[][3] = {
-        /* The record's lowest enabled version and last enable, and the version seen disabled. */
-        { 2, 0, 1 },  { 1, 0, 1 },  /* A restore. */
-        { 1, 50, 0 }, { 2, 50, 1 }, /* An enable, and a disable. */
-        { 3, 0, 2 },                /* A loss, and a disable in the new record. */
-        { 1, 50, 2 },               /* The restore of a backup with the former enable. */
-        { 2, 60, 1 },
+    static const uint32_t steps[][4] = {
+        /* The record's lowest enabled version, last enable and last disable; the version seen disabled. */
+        { 2, 0, 40, 1 }, /* A disable. */
+        { 1, 0, 0, 1 },  /* A restore. */
+        { 1, 30, 20,
+          1 }, /* The restore of a later backup, with an enable that this client has missed. */
+        { 1, 50, 20, 0 }, /* An enable. */
+        { 2, 50, 55, 1 }, /* A disable. */
+        { 3, 0, 58, 2 },  /* A loss, and a disable in the new record. */
+        { 1, 50, 20, 2 }, /* The restore of a backup with the former enable. */
+        { 2, 60, 58, 1 }, /* An enable of version 2. */
     };
     struct guard_seen key = { 0 };
     for (size_t i = 0; i < TEST_ROWS(steps); i++) {
         guard_see(&key, &(Novakms__V1__KeyInfo){ .lowest_enabled_version = steps[i][0],
-                                                 .enabled_unix_ms = steps[i][1] });
-        assert_int_equal(key.disabled_version, steps[i][2]);
+                                                 .enabled_unix_ms = steps[i][1],
+                                                 .disabled_unix_ms = steps[i][2] });
+        assert_int_equal(key.disabled_version, steps[i][3]);
     }
 }
 

@@ -86,7 +86,7 @@ static void test_a_lost_set_acknowledges_nothing(void **state) {
     node_list(&c.nodes[0], c.listed, FIXTURE_NODES_MAX);
     assert_false(replica_has_lost_majority(c.nodes[0].replica));
     assert_false(replica_can_agree(c.nodes[0].replica, &why));
-    assert_non_null(strstr(why.text, "a majority of the voters is gone"));
+    assert_non_null(strstr(why.text, "must replace the voter set"));
     live_reading(1, ~0U, SILENCE_MS);
     assert_true(replica_has_lost_majority(c.nodes[0].replica));
     assert_true(is_acked(&c.nodes[0], 1));

@@ -124,7 +124,7 @@ static void tell_rotated(const struct edit *e) {
     }
     printf("Nothing changes for users: version %" PRIu32 " is still current.\n",
            key->current_version);
-    if (key->has_generations) {
+    if (key->has_generations && key->run_count == e->old.run_count) {
         printf("It has the pinned generation, %" PRIu32
                ". After a leak of the master secret, undo this\n"
                "and follow `novakmsctl app check`, which moves the pin first.\n",

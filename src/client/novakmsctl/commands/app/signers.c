@@ -243,11 +243,11 @@ static bool has_skipped(const rotation_view *view, uint32_t number) {
 }
 
 /* Marks the entries that descend from the master secret. */
-static void mark_descendants(const struct on_chain *chain, bool descends[static GENERATION_MAX]) {
-    const struct generation_list *list = &chain->generations.latest;
+static void mark_descendants(const struct generation_list *list, const uint8_t *root,
+                             bool descends[static GENERATION_MAX]) {
     for (size_t i = 0; i < list->count; i++) {
         const uint8_t *parent = list->at[i].parent_hash;
-        descends[i] = generation_hash_equal(parent, chain->cluster.secret_hash);
+        descends[i] = generation_hash_equal(parent, root);
         for (size_t k = 0; k < i; k++) {
             descends[i] =
                 descends[i] || (descends[k] && generation_hash_equal(parent, list->at[k].hash));
@@ -260,7 +260,7 @@ static uint32_t find_newest(const struct on_chain *chain, const rotation_view *v
     const struct generation_list *list = &chain->generations.latest;
     bool descends[GENERATION_MAX] = { false };
     uint32_t newest = 0;
-    mark_descendants(chain, descends);
+    mark_descendants(list, chain->cluster.secret_hash, descends);
     for (size_t i = 0; i < list->count; i++) {
         newest =
             descends[i] && !has_skipped(view, list->at[i].number) ? list->at[i].number : newest;
@@ -268,14 +268,14 @@ static uint32_t find_newest(const struct on_chain *chain, const rotation_view *v
     return newest;
 }
 
-/* Returns true if a descendant of the master secret is neither the used generation nor one of its ancestors. */
-static bool is_forked(const struct on_chain *chain, uint32_t used) {
-    const struct generation_list *list = &chain->generations.latest;
+bool ctl_signers_is_forked(const struct generation_list *list, const uint8_t *root, uint32_t used) {
     bool descends[GENERATION_MAX] = { false };
-    mark_descendants(chain, descends);
-    const uint8_t *ancestor = used == 0 ? chain->cluster.secret_hash : list->at[used - 1].hash;
+    mark_descendants(list, root, descends);
+    const uint8_t *ancestor = used == 0 ? root : list->at[used - 1].hash;
     for (size_t i = list->count; i-- > 0;) {
-        if (i < used && generation_hash_equal(list->at[i].hash, ancestor)) {
+        /* The contract does not know the master secret's hash, so an entry may repeat it. */
+        if (i < used && generation_hash_equal(list->at[i].hash, ancestor) &&
+            !generation_hash_equal(ancestor, root)) {
             ancestor = list->at[i].parent_hash;
         } else if (descends[i]) {
             return true;
@@ -348,7 +348,9 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
         return CTL_PERMISSION;
     }
     const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
-    signers->is_forked = code == CTL_DONE && is_forked(&chain, signers->newest);
+    signers->is_forked =
+        code == CTL_DONE && ctl_signers_is_forked(&chain.generations.latest,
+                                                  chain.cluster.secret_hash, signers->newest);
     return code;
 }
 

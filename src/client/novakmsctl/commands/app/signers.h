@@ -24,3 +24,6 @@ enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o);
 enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out);
 /* Fails unless the file's signer is among the signers. Otherwise the file's keys would be other keys. */
 enum ctl_exit ctl_signers_match(const struct ctl_signers *signers, const struct app_file *file);
+/* Returns true if a descendant of the master secret with the hash `root` is neither generation `used`, which the list
+ * must have, nor one of its ancestors. Pure. */
+bool ctl_signers_is_forked(const struct generation_list *list, const uint8_t *root, uint32_t used);

@@ -220,9 +220,10 @@ class GetSecretResponse(_message.Message):
     def __init__(self, value: _Optional[bytes] = ..., secret: _Optional[_Union[SecretInfo, _Mapping]] = ...) -> None: ...
 
 class KeyInfo(_message.Message):
-    __slots__ = ["changed_unix_ms", "created_unix_ms", "enabled_unix_ms", "generation", "is_public", "lowest_enabled_version", "name", "newest_version", "runs", "type"]
+    __slots__ = ["changed_unix_ms", "created_unix_ms", "disabled_unix_ms", "enabled_unix_ms", "generation", "is_public", "lowest_enabled_version", "name", "newest_version", "runs", "type"]
     CHANGED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     CREATED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    DISABLED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     ENABLED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
     IS_PUBLIC_FIELD_NUMBER: _ClassVar[int]
@@ -233,6 +234,7 @@ class KeyInfo(_message.Message):
     TYPE_FIELD_NUMBER: _ClassVar[int]
     changed_unix_ms: int
     created_unix_ms: int
+    disabled_unix_ms: int
     enabled_unix_ms: int
     generation: int
     is_public: bool
@@ -241,7 +243,7 @@ class KeyInfo(_message.Message):
     newest_version: int
     runs: _containers.RepeatedCompositeFieldContainer[VersionRun]
     type: KeyType
-    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., newest_version: _Optional[int] = ..., lowest_enabled_version: _Optional[int] = ..., generation: _Optional[int] = ..., created_unix_ms: _Optional[int] = ..., changed_unix_ms: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ..., enabled_unix_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., newest_version: _Optional[int] = ..., lowest_enabled_version: _Optional[int] = ..., generation: _Optional[int] = ..., created_unix_ms: _Optional[int] = ..., changed_unix_ms: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ..., enabled_unix_ms: _Optional[int] = ..., disabled_unix_ms: _Optional[int] = ...) -> None: ...
 
 class ListKeysRequest(_message.Message):
     __slots__ = ["after", "limit"]
