@@ -90,7 +90,7 @@ static void end_check(struct keeper *k, enum keeper_event event, const struct st
     }
     note(k, event, failure == NULL ? "" : failure->text);
     k->check.key = NULL;
-    for (struct client_call *call; (call = find_held(k, key, k->check.number)) != NULL;) {
+    for (struct client_call *call = NULL; (call = find_held(k, key, k->check.number)) != NULL;) {
         client_call_release(call, failure);
     }
     client_wake_hooks(k->client);
