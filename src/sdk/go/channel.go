@@ -4,17 +4,13 @@ package novakms
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -26,113 +22,268 @@ import (
 const (
 	defaultTimeout  = 10 * time.Second
 	messageBytesMax = 4 << 20
+	// The agent stops reading a connection that has 256 calls in flight, which would delay cancel frames.
+	callsMax = 255
+	// The connections on which one call is tried. The limit ends a call that crashes every agent.
+	attemptsMax = 4
+	// A current agent also chooses gRPC if a ping arrives late, so the channel pings again, ever more rarely.
+	recheckMin = time.Second
+	recheckMax = 10 * time.Minute
 )
 
-// refusals are grpc-go's messages for a stream that the agent did not process: REFUSED_STREAM, or a stream
-// after the last one of a GOAWAY. It has no other way to tell. Any other message means an unknown outcome.
-var refusals = map[string]bool{
-	"stream terminated by RST_STREAM with error code: REFUSED_STREAM":  true,
-	"the stream is rejected because server is draining the connection": true,
-	"the connection is draining":                                       true,
+// channel carries the stubs' calls to the agent: in frames on one connection, or with gRPC if the agent is of
+// release 0.2.0 or earlier. It connects on the first call, and converts every failure to *Error.
+type channel struct {
+	socket     *agentSocket
+	slots      chan struct{} // Has an element for each call in flight.
+	connecting chan struct{} // A mutex that a context can stop waiting for.
+	closed     chan struct{}
+
+	mutex        sync.Mutex
+	route        route
+	connections  []*frameConn     // Those that may be open. Earlier ones finish their calls after a goaway.
+	fallback     *grpc.ClientConn // Nil until an agent needs it.
+	recheckAt    time.Time        // While the route is gRPC: when to try frames again.
+	recheckPause time.Duration
 }
 
-func (s *agentSocket) channel() (*grpc.ClientConn, error) {
-	// An agent restarts quickly, and connecting to its socket is cheap.
-	pauses := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 2, MaxDelay: 250 * time.Millisecond}
-	return grpc.NewClient("passthrough:///localhost",
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(s.dial),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: defaultTimeout}),
-		// Without fixed windows, gRPC estimates the bandwidth with a PING after nearly every response.
-		grpc.WithInitialWindowSize(messageBytesMax),
-		grpc.WithInitialConnWindowSize(messageBytesMax),
-		grpc.WithUnaryInterceptor(s.call))
+// route is where new calls go. At most one field is set.
+type route struct {
+	frames *frameConn
+	grpc   *grpc.ClientConn
 }
 
-// awaitConnection waits for gRPC to connect, but only while an agent accepts connections.
-func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientConn) error {
-	for {
-		state := channel.GetState()
-		if state == connectivity.Ready || state == connectivity.Shutdown {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return s.notAccepted(ctx)
-		}
-		if err := s.probe(ctx); err != nil {
-			return err
-		}
-		channel.Connect()
-		untilNextProbe, cancel := context.WithTimeout(ctx, probeLifetime)
-		channel.WaitForStateChange(untilNextProbe, state)
-		cancel()
-	}
+func newChannel(socket *agentSocket) *channel {
+	return &channel{socket: socket, slots: make(chan struct{}, callsMax), connecting: make(chan struct{}, 1),
+		closed: make(chan struct{})}
 }
 
-// call intercepts every call of the stub. It sets a default deadline and converts failures to
-// *Error.
-func (s *agentSocket) call(ctx context.Context, method string, request, response any,
-	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	if err := checkName(request, s.refusesSelectors); err != nil {
-		return err
-	}
-	if size := proto.Size(request.(proto.Message)); size > messageBytesMax {
-		return errorf(codes.ResourceExhausted, "the request has %d bytes; at most 4 MiB are allowed", size)
-	}
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, defaultTimeout)
-		defer cancel()
-	}
-	if err := s.awaitConnection(ctx, channel); err != nil {
-		return err
-	}
-	var agent peer.Peer // Stays empty if the call never had a stream.
-	var trailers metadata.MD
-	options = append([]grpc.CallOption{grpc.Peer(&agent), grpc.Trailer(&trailers)}, options...)
-	err := invoke(ctx, method, request, response, channel, options...)
-	if err == nil {
+// Close cancels the calls in flight and all later calls.
+func (c *channel) Close() error {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if isClosed(c.closed) {
 		return nil
 	}
-	if sent, ok := agentStatus(err, trailers); ok {
-		e := errorOf(sent, isWrite(method))
-		if e.Code == codes.FailedPrecondition && comparesVersion(request) {
-			e.kind = conditionFailed
+	close(c.closed)
+	for _, conn := range c.connections {
+		conn.close(errClosed)
+	}
+	c.route, c.connections = route{}, nil
+	if c.fallback != nil {
+		return c.fallback.Close()
+	}
+	return nil
+}
+
+// NewStream implements grpc.ClientConnInterface.
+func (c *channel) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, errorf(codes.Unimplemented, "novakms-agent has no streaming methods")
+}
+
+// Invoke implements grpc.ClientConnInterface. If the connection is lost, it repeats the call where that is safe.
+func (c *channel) Invoke(ctx context.Context, method string, request, response any, _ ...grpc.CallOption) error {
+	if err := checkName(request, c.socket.refusesSelectors); err != nil {
+		return err
+	}
+	call := newCall(ctx, method, request.(proto.Message), response.(proto.Message))
+	defer call.recycle()
+	if size := proto.Size(call.request); size > messageBytesMax-len(method)-requestOverheadMax {
+		return errorf(codes.ResourceExhausted, "the request has %d bytes; at most 4 MiB are allowed", size)
+	}
+	if err := c.takeSlot(call); err != nil {
+		return err
+	}
+	defer func() { <-c.slots }()
+
+	hasRun := false // An attempt with an unknown outcome has reached the agent.
+	for attempt := 1; ; attempt++ {
+		err := c.attempt(call)
+		if err == nil {
+			return nil
+		}
+		level := idempotencyOf(method)
+		e, isFinal := err.(*Error)
+		if !isFinal {
+			hasRun = hasRun || call.wasSent
+			isSafe := !call.wasSent || level != descriptorpb.MethodOptions_IDEMPOTENCY_UNKNOWN
+			if e = interruption(err); e.Code == codes.Unavailable && isSafe && attempt < attemptsMax {
+				continue
+			}
+		}
+		if hasRun && level != descriptorpb.MethodOptions_NO_SIDE_EFFECTS {
+			e.MaybeExecuted = true
+			if e.Code == codes.Unavailable {
+				e.Code = codes.Unknown
+			}
 		}
 		return e
 	}
-	local := status.Convert(err)
-	isCancelled := ctx.Err() != nil || channel.GetState() == connectivity.Shutdown
-	return transportError(local, isCancelled, isWrite(method) && agent.Addr != nil && !refusals[local.Message()])
 }
 
-// agentStatus returns the status of err if the agent sent it. gRPC makes up statuses with the same codes,
-// which say nothing about a write. The agent's errors are Trailers-Only, so they include the content type.
-func agentStatus(err error, trailers metadata.MD) (*status.Status, bool) {
-	sent, isStatus := status.FromError(err)
-	types := trailers.Get("content-type")
-	if !isStatus || len(types) != 1 || types[0] != "application/grpc" {
-		return nil, false
+var errClosed = errors.New("the client was closed")
+
+// interruption is the error of a call that got no status from the agent.
+func interruption(cause error) *Error {
+	switch cause {
+	case context.DeadlineExceeded:
+		return &Error{Code: codes.DeadlineExceeded, Message: "novakms-agent did not respond before the deadline"}
+	case context.Canceled, errClosed:
+		return &Error{Code: codes.Canceled, Message: "the call was cancelled (" + cause.Error() + ")"}
 	}
-	for _, details := range trailers.Get("grpc-status-details-bin") {
-		if proto.Unmarshal([]byte(details), sent.Proto()) != nil { // Into a copy. gRPC ignores this error.
-			return nil, false
+	return &Error{Code: codes.Unavailable,
+		Message: "the connection to novakms-agent failed during the call (" + cause.Error() + ")"}
+}
+
+func (c *channel) takeSlot(call *call) error {
+	select {
+	case c.slots <- struct{}{}:
+		return nil
+	default:
+	}
+	ctx, cancel := context.WithDeadline(call.ctx, call.deadline)
+	defer cancel()
+	select {
+	case c.slots <- struct{}{}: // After Close, all calls give up their slots.
+		return nil
+	case <-ctx.Done():
+		return c.socket.notAccepted(ctx)
+	}
+}
+
+// attempt returns nil, an *Error that is final, or why the call was interrupted.
+func (c *channel) attempt(call *call) error {
+	call.wasSent = false
+	if err := call.ctx.Err(); err != nil {
+		return err
+	}
+	to := c.currentRoute()
+	if to.frames != nil {
+		return to.frames.exchange(call)
+	}
+	ctx, cancel := context.WithDeadline(call.ctx, call.deadline)
+	defer cancel()
+	if to.grpc == nil {
+		var err error
+		if to, err = c.connect(ctx); err != nil {
+			return err
 		}
 	}
-	return sent, true
+	if to.frames != nil {
+		return to.frames.exchange(call)
+	}
+	return c.socket.callGRPC(ctx, to.grpc, call)
 }
 
-// transportError is the error of a call without a status from the agent.
-func transportError(local *status.Status, isCancelled, maybeExecuted bool) *Error {
-	e := &Error{Code: local.Code(), Message: local.Message(), MaybeExecuted: maybeExecuted}
-	if e.Code == codes.DeadlineExceeded || e.Code == codes.Canceled && isCancelled {
-		return e
+// currentRoute returns the zero route if the caller must connect.
+func (c *channel) currentRoute() route {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.route.frames != nil && c.route.frames.isLeaving.Load() {
+		c.route = route{}
 	}
-	e.Code = codes.Unavailable
-	if maybeExecuted {
-		e.Code = codes.Unknown
+	if c.route.grpc != nil && time.Now().After(c.recheckAt) {
+		c.recheckPause = shorter(2*c.recheckPause, recheckMax)
+		c.recheckAt = time.Now().Add(c.recheckPause)
+		go c.recheck()
 	}
-	e.Message = "the connection to novakms-agent failed during the call (" + e.Message + ")"
+	return c.route
+}
+
+// connect finds out which protocol the agent serves. Concurrent calls share one connection.
+func (c *channel) connect(ctx context.Context) (route, error) {
+	if isClosed(c.closed) {
+		return route{}, errClosed
+	}
+	ctx, cancel := cancelAfter(ctx, c.closed, 0)
+	defer cancel()
+	select {
+	case c.connecting <- struct{}{}:
+		defer func() { <-c.connecting }()
+	case <-ctx.Done():
+		return route{}, c.socket.notAccepted(ctx)
+	}
+	if to := c.currentRoute(); to != (route{}) {
+		return to, nil
+	}
+	// The first ping may have been late, or have reached an agent that was exiting.
+	for ping := 0; ping < 2; ping++ {
+		conn, err := c.socket.dialFrames(ctx)
+		if err != nil {
+			return route{}, err
+		}
+		if conn != nil {
+			return c.useFrames(conn)
+		}
+	}
+	return c.useGRPC(ctx)
+}
+
+func (c *channel) recheck() {
+	limited, stop := context.WithTimeout(context.Background(), defaultTimeout)
+	defer stop()
+	ctx, cancel := cancelAfter(limited, c.closed, 0)
+	defer cancel()
+	if conn, _ := c.socket.dialFrames(ctx); conn != nil {
+		c.useFrames(conn)
+	}
+}
+
+// useFrames takes ownership of conn.
+func (c *channel) useFrames(conn *frameConn) (route, error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if isClosed(c.closed) {
+		conn.close(errClosed)
+		return route{}, errClosed
+	}
+	open := []*frameConn{conn}
+	for _, earlier := range c.connections {
+		if !earlier.retire() {
+			open = append(open, earlier)
+		}
+	}
+	c.route, c.connections = route{frames: conn}, open
+	return c.route, nil
+}
+
+// useGRPC changes the route only if the agent accepts a gRPC connection. An agent that declines connections
+// does so in HTTP/2, whatever its release.
+func (c *channel) useGRPC(ctx context.Context) (_ route, err error) {
+	c.mutex.Lock()
+	if isClosed(c.closed) {
+		err = errClosed
+	} else if c.fallback == nil {
+		c.fallback, err = c.socket.newGRPC()
+	}
+	to := route{grpc: c.fallback}
+	c.mutex.Unlock()
+	if err == nil {
+		err = c.socket.awaitConnection(ctx, to.grpc)
+	}
+	if err != nil {
+		return route{}, err
+	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.route, c.recheckAt, c.recheckPause = to, time.Now().Add(recheckMin), recheckMin
+	return to, nil
+}
+
+// refusal converts a status that the agent sent for this call. details may be nil.
+func (c *call) refusal(code codes.Code, message string, details *pb.ErrorDetails) *Error {
+	wrote := isWrite(c.method)
+	e := newError(code, message, wrote)
+	e.RetryAfter = time.Duration(details.GetRetryAfterMs()) * time.Millisecond
+	e.MaybeExecuted = e.MaybeExecuted || wrote && details.GetStamp() != nil
+	e.MayMiss = details.GetMayMiss()
+	e.Version = versionOf(details.GetVersion())
+	if reason := details.GetReason(); reason != 0 {
+		e.Reason = strings.TrimPrefix(pb.ErrorReason_name[int32(reason)], "ERROR_REASON_")
+	}
+	if e.Code == codes.FailedPrecondition && comparesVersion(c.request) {
+		e.kind = conditionFailed
+	}
 	return e
 }
 
@@ -144,13 +295,18 @@ func comparesVersion(request any) bool {
 	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION
 }
 
-// isWrite reports whether the method "/package.Service/Method" may have an effect, as any unknown one may.
+// isWrite reports whether the method may have an effect, as any unknown one may.
 func isWrite(method string) bool {
+	return idempotencyOf(method) != descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+}
+
+// idempotencyOf returns the level that its proto file gives the method "/package.Service/Method".
+func idempotencyOf(method string) descriptorpb.MethodOptions_IdempotencyLevel {
 	name := strings.ReplaceAll(strings.TrimPrefix(method, "/"), "/", ".")
 	descriptor, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
 	if err != nil {
-		return true
+		return descriptorpb.MethodOptions_IDEMPOTENCY_UNKNOWN
 	}
 	options, _ := descriptor.Options().(*descriptorpb.MethodOptions)
-	return options.GetIdempotencyLevel() != descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+	return options.GetIdempotencyLevel()
 }

@@ -14,7 +14,6 @@ import (
 	"os"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	pb "novakms/novakmsv1"
@@ -100,7 +99,7 @@ type Usage struct {
 
 // Client is safe for concurrent use. It connects on the first call and reconnects as needed.
 type Client struct {
-	channel    *grpc.ClientConn
+	channel    *channel
 	stub       pb.KmsServiceClient
 	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
@@ -115,7 +114,7 @@ type Client struct {
 func New() (*Client, error) { return NewAt(defaultSocket()) }
 
 // NewAt returns a client of the agent whose socket is at path.
-func NewAt(path string) (*Client, error) { return open(newAgentSocket(path)) }
+func NewAt(path string) (*Client, error) { return open(newAgentSocket(path)), nil }
 
 func defaultSocket() string {
 	if path := os.Getenv("NOVAKMS_SOCKET"); path != "" {
@@ -124,25 +123,16 @@ func defaultSocket() string {
 	return fmt.Sprintf("/tmp/novakms-%d/agent.sock", os.Geteuid())
 }
 
-func open(socket *agentSocket) (*Client, error) {
-	client, err := newClient(socket)
-	if err != nil {
-		return nil, err
-	}
-	if client.locks, err = newClient(socket); err != nil {
-		client.channel.Close()
-		return nil, err
-	}
-	return client, nil
+func open(socket *agentSocket) *Client {
+	client := newClient(socket)
+	client.locks = newClient(socket)
+	return client
 }
 
-func newClient(socket *agentSocket) (*Client, error) {
-	channel, err := socket.channel()
-	if err != nil {
-		return nil, err
-	}
+func newClient(socket *agentSocket) *Client {
+	channel := newChannel(socket)
 	return &Client{channel: channel, stub: pb.NewKmsServiceClient(channel), keys: pb.NewKeyServiceClient(channel),
-		updates: newKeyQueues(updateTurnMax), waiters: newKeyQueues(0)}, nil
+		updates: newKeyQueues(updateTurnMax), waiters: newKeyQueues(0)}
 }
 
 // Close closes the connections and cancels the calls in flight. It releases no lock.

@@ -51,10 +51,7 @@ func Connect(ctx context.Context) (*ConnectedClient, error) { return ConnectAt(c
 func ConnectAt(ctx context.Context, path string) (*ConnectedClient, error) {
 	socket := newAgentSocket(path)
 	socket.refusesSelectors = true
-	client, err := open(socket)
-	if err != nil {
-		return nil, err
-	}
+	client := open(socket)
 	app, err := pb.NewAgentServiceClient(client.channel).GetApplication(ctx, &pb.GetApplicationRequest{})
 	if err != nil {
 		client.Close()

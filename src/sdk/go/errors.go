@@ -5,7 +5,6 @@ package novakms
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -97,26 +96,10 @@ func newError(code codes.Code, message string, wrote bool) *Error {
 	return e
 }
 
-// errorOf converts a status that the agent sent. wrote: the call was a write.
-func errorOf(s *status.Status, wrote bool) *Error {
-	e := newError(s.Code(), s.Message(), wrote)
-	for _, detail := range s.Details() {
-		if details, ok := detail.(*pb.ErrorDetails); ok {
-			e.RetryAfter = time.Duration(details.RetryAfterMs) * time.Millisecond
-			e.MaybeExecuted = e.MaybeExecuted || wrote && details.Stamp != nil
-			e.MayMiss = details.MayMiss
-			e.Version = versionOf(details.Version)
-			if details.Reason != 0 {
-				e.Reason = strings.TrimPrefix(pb.ErrorReason_name[int32(details.Reason)], "ERROR_REASON_")
-			}
-		}
-	}
-	return e
-}
-
 // contextError converts the error of a context that is done.
 func contextError(ctx context.Context, wrote bool) *Error {
-	return errorOf(status.FromContextError(ctx.Err()), wrote)
+	s := status.FromContextError(ctx.Err())
+	return newError(s.Code(), s.Message(), wrote)
 }
 
 func itemError(s *pb.ItemStatus) error {

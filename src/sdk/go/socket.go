@@ -15,6 +15,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	pb "novakms/novakmsv1"
 )
 
 const (
@@ -49,57 +51,94 @@ type greetedConn struct {
 
 func (c greetedConn) Read(into []byte) (int, error) { return c.input.Read(into) }
 
-// dial returns a connection that the agent has accepted. It refuses another user's listener.
-func (s *agentSocket) dial(ctx context.Context, _ string) (net.Conn, error) {
+// connect returns a connection and the user who listens. It refuses another user's listener.
+func (s *agentSocket) connect() (*net.UnixConn, int, error) {
 	if len(s.path) > pathBytesMax {
-		return nil, s.impossiblePath(fmt.Sprintf("the path is longer than %d bytes", pathBytesMax))
+		return nil, 0, s.impossiblePath(fmt.Sprintf("the path is longer than %d bytes", pathBytesMax))
 	}
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Net: "unix", Name: s.path})
 	if err != nil {
-		return nil, s.connectError(err)
+		return nil, 0, s.connectError(err)
 	}
-	greeting, err := s.greeting(ctx, conn)
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return greetedConn{conn, io.MultiReader(bytes.NewReader(greeting), conn)}, nil
-}
-
-// greeting returns the agent's first frames. gRPC would reconnect until the deadline to an agent that
-// declines connections, and would not report the reason.
-func (s *agentSocket) greeting(ctx context.Context, conn *net.UnixConn) ([]byte, error) {
 	uid, err := peerUID(conn)
 	if err != nil {
-		return nil, s.connectError(err)
+		conn.Close()
+		return nil, 0, s.connectError(err)
 	}
 	if uid != 0 && uid != os.Geteuid() {
-		return nil, errorf(codes.PermissionDenied, "%s belongs to user %d, who is neither this user nor root: %s",
-			s.path, uid, useOwnSocket)
+		conn.Close()
+		return nil, 0, errorf(codes.PermissionDenied,
+			"%s belongs to user %d, who is neither this user nor root: %s", s.path, uid, useOwnSocket)
 	}
-	read := make(chan []byte, 1)
-	go func() { // Returns at the latest when dial closes the connection.
-		buffer := make([]byte, greetingBytesMax)
-		n, _ := io.ReadAtLeast(conn, buffer, 1)
-		read <- buffer[:n]
+	return conn, uid, nil
+}
+
+// awaitRead runs read, which blocks on conn. If ctx is done first, it closes conn and returns an error.
+func (s *agentSocket) awaitRead(ctx context.Context, conn net.Conn, read func()) error {
+	done := make(chan struct{})
+	go func() {
+		read()
+		close(done)
 	}()
-	var greeting []byte
 	select {
-	case greeting = <-read:
+	case <-done:
+		return nil
 	case <-ctx.Done():
-		return nil, s.notAccepted(ctx)
+		conn.Close()
+		return s.notAccepted(ctx)
 	}
-	reason, hasGoaway := goawayText(greeting)
-	if len(greeting) > 0 && !hasGoaway {
-		return greeting, nil
+}
+
+// dialFrames returns a connection on which the agent has acknowledged a ping. It returns neither a connection
+// nor an error if the agent responds in HTTP/2, or closes the connection without a frame.
+func (s *agentSocket) dialFrames(ctx context.Context) (*frameConn, error) {
+	ping := pingFrame()
+	conn, uid, err := s.connect()
+	if err != nil {
+		return nil, err
 	}
-	if uid != os.Geteuid() {
-		return nil, s.wrongUser(fmt.Sprintf("the agent runs as user %d", uid))
+	conn.Write(ping) // At once: an agent chooses gRPC after 10 ms. The read reports a failure.
+	var header *pb.FrameHeader
+	if err := s.awaitRead(ctx, conn, func() { header = readHeader(conn) }); err != nil {
+		return nil, err
+	}
+	if raw, err := conn.SyscallConn(); err == nil && header.GetPing().GetAck() {
+		return newFrameConn(conn, raw), nil
+	}
+	conn.Close()
+	if header == nil {
+		return nil, nil
+	}
+	return nil, s.declined(uid, header.GetGoaway().GetReason())
+}
+
+// dial returns a connection that the agent has accepted for gRPC. It reads the agent's first frames, because
+// gRPC would reconnect until the deadline to an agent that declines connections, and not report the reason.
+func (s *agentSocket) dial(ctx context.Context, _ string) (net.Conn, error) {
+	conn, uid, err := s.connect()
+	if err != nil {
+		return nil, err
+	}
+	greeting, size := make([]byte, greetingBytesMax), 0
+	if err := s.awaitRead(ctx, conn, func() { size, _ = io.ReadAtLeast(conn, greeting, 1) }); err != nil {
+		return nil, err
+	}
+	if reason, hasGoaway := goawayText(greeting[:size]); size == 0 || hasGoaway {
+		conn.Close()
+		return nil, s.declined(uid, reason)
+	}
+	return greetedConn{conn, io.MultiReader(bytes.NewReader(greeting[:size]), conn)}, nil
+}
+
+// declined is the error of a connection that the agent closed before the first call. reason may be empty.
+func (s *agentSocket) declined(agentUID int, reason string) error {
+	if agentUID != os.Geteuid() {
+		return s.wrongUser(fmt.Sprintf("the agent runs as user %d", agentUID))
 	}
 	if reason == "" {
 		reason = "it may be stopping, or have too many connections"
 	}
-	return nil, errorf(codes.Unavailable,
+	return errorf(codes.Unavailable,
 		"novakms-agent at %s closed the connection before the call was sent (%s)", s.path, reason)
 }
 
