@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an SDK that uses frames reports when they fail. The outcomes are those of sdk_transport.py."""
+import select
 import signal
 import socket
 import struct
@@ -10,7 +11,11 @@ from harness import CANCELLED, DEADLINE_EXCEEDED, DEADLINE_S
 from sdk_drivers import Driver
 from sdk_transport import STATUS_CODES, TABLE
 
-RESPONSE, PING, GOAWAY = 2, 4, 5  # The kinds of a FrameHeader.
+RESPONSE, CANCEL, PING, GOAWAY = 2, 3, 4, 5  # The kinds of a FrameHeader.
+# These SDKs share a connection among calls, send cancel frames, and repeat a call where that is safe.
+MULTIPLEXING = ["go"]
+SDKS = ["python", "asyncio", *MULTIPLEXING]
+ATTEMPTS_MAX = 5
 
 
 def frame(kind: int, fields: str, payload: bytes = b"") -> bytes:
@@ -35,16 +40,21 @@ CASES = [("a response", OK, "success"),
          ("an error with a message", frame(RESPONSE, "0801 100e", b"x"), "unknown"),
          ("the agent's error", frame(RESPONSE, "0801 1008"), "over a limit"),
          ("an unknown status", frame(RESPONSE, "0801 1063"), "unknown status")]
+# The cases of an agent that stops or crashes.
+RESTARTS = {"a goaway excludes the call", "no response follows a goaway", "nothing", "half a response"}
 
 
 def verdict(result: Any) -> tuple[int, str]:
     return result.get("code", 0), "".join(n for n in ("retryable", "maybeExecuted") if result.get(n))
 
 
-def run(sdk: Driver, path: Path) -> None:
-    def accept(method: str, **options: Any) -> socket.socket:
-        sdk.begin(method, **options)
-        connection = listener.accept()[0]
+class MockAgent:
+    def __init__(self, sdk: Driver, listener: socket.socket) -> None:
+        self.sdk, self.listener = sdk, listener
+
+    def accept(self, method: str) -> socket.socket:
+        """Returns the next connection when its call has arrived."""
+        connection = self.listener.accept()[0]
         connection.settimeout(DEADLINE_S)
         ping = connection.recv(4096)
         assert ping[6] >> 3 == PING
@@ -52,16 +62,46 @@ def run(sdk: Driver, path: Path) -> None:
         assert method.encode() in connection.recv(4096)
         return connection
 
+    def play(self, method: str, first: bytes, later: bytes, request: Any = None) -> tuple[Any, int]:
+        """Responds to each attempt of a call, and closes. Returns the verdict and the attempts."""
+        self.sdk.begin(method, request)
+        attempts = 0
+        waited: list[Any] = [self.listener, self.sdk.process.stdout]
+        while self.listener in select.select(waited, [], [], DEADLINE_S)[0]:
+            with self.accept(method) as connection:
+                connection.sendall(later if attempts else first)
+            attempts += 1
+            assert attempts <= ATTEMPTS_MAX
+        return verdict(self.sdk.hear()), attempts
+
+
+def expected(outcome: str, kind: str) -> tuple[int, str]:
+    code, flag = TABLE["outcomes"][outcome][kind]
+    return STATUS_CODES[code], flag
+
+
+def check_cases(agent: MockAgent, repeats: bool) -> None:
+    for name, sent, outcome in CASES:
+        for kind, method in ("read", "Get"), ("write", "Put"):
+            is_safe = outcome == "not executed" or (outcome, kind) == ("unknown", "read")
+            result, attempts = agent.play(method, sent, sent)
+            assert result == expected(outcome, kind), (name, kind)
+            assert attempts == 1 or repeats and is_safe, (name, kind)
+            if repeats and is_safe and name in RESTARTS:
+                assert agent.play(method, sent, OK) == (expected("success", kind), 2), (name, kind)
+    if repeats:  # An idempotent write is repeated. If that fails, the first attempt may still have run.
+        request = {"name": "k", "type": "KEY_TYPE_XAES_256_GCM"}
+        result, attempts = agent.play("CreateKey", b"", frame(RESPONSE, "0801 100e"), request)
+        assert (result, attempts) == (expected("unknown", "write"), 2)
+
+
+def run(sdk: Driver, path: Path, multiplexes: bool) -> None:
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
         listener.listen()
         listener.settimeout(DEADLINE_S)
-        for name, sent, outcome in CASES:
-            for kind, method in ("read", "Get"), ("write", "Put"):
-                with accept(method) as connection:
-                    connection.sendall(sent)
-                code, flag = TABLE["outcomes"][outcome][kind]
-                assert verdict(sdk.hear()) == (STATUS_CODES[code], flag), (name, kind)
+        agent = MockAgent(sdk, listener)
+        check_cases(agent, repeats=multiplexes)
 
         sdk.begin("Put")
         with listener.accept()[0] as connection:
@@ -70,11 +110,19 @@ def run(sdk: Driver, path: Path) -> None:
         assert verdict(error) == (STATUS_CODES["UNAVAILABLE"], "retryable")
         assert "(full)" in error["message"]
 
-        with accept("Put") as connection:
+        sdk.begin("Put")
+        with agent.accept("Put") as connection:
             sdk.process.send_signal(signal.SIGUSR2)
-            assert sdk.hear()["code"] == CANCELLED and connection.recv(1) == b""
+            assert sdk.hear()["code"] == CANCELLED
+            assert connection.recv(4096) == (frame(CANCEL, "0801") if multiplexes else b"")
+            if multiplexes:  # A response that crossed the cancel frame does not reach the next call.
+                sdk.begin("Get")
+                assert b"Get" in connection.recv(4096)
+                connection.sendall(OK + frame(RESPONSE, "0802 1008"))
+                assert verdict(sdk.hear()) == expected("over a limit", "read")
 
-        with accept("Put") as connection:
+        sdk.begin("Put")
+        with agent.accept("Put") as connection:
             connection.sendall(OK)
             sdk.hear()
             # Under load, the deadline may pass before the write is sent.

@@ -255,10 +255,10 @@ def test_the_table_of_transport_failures(sdk: Driver, path: Path) -> None:
     assert not wrong, "\n".join(wrong)
 
 
-@pytest.mark.parametrize("name", ["python", "asyncio"])
+@pytest.mark.parametrize("name", sdk_frames.SDKS)
 def test_the_failures_of_frames(shop: Workshop, path: Path, name: str) -> None:
     with shop.start(name, NOVAKMS_SOCKET=path) as sdk:
-        sdk_frames.run(sdk, path)
+        sdk_frames.run(sdk, path, multiplexes=name in sdk_frames.MULTIPLEXING)
 
 
 def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver) -> None:
@@ -657,4 +657,5 @@ def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
 def test_the_short_load_table(shop: Workshop, make_node: Any, name: str) -> None:
     if name == "go":
         shell('cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/load" ./load', shop.dir)
-    sdk_load.run(make_node(), sdk_load.commands()[name], shop.dir, sdk_load.SHORT)
+    sdk_load.run(make_node(), sdk_load.commands()[name], shop.dir,
+                 sdk_load.SHORT + sdk_load.restart_rows(name))

@@ -2,8 +2,10 @@
 """Runs rows of the load table (tools/stress/sdk-load). Argument: asyncio, threads or grpcio."""
 import asyncio
 import collections
+import itertools
 import json
 import os
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -39,6 +41,20 @@ class Generated:
             keys_pb2.EncryptRequest(name=name, plaintext=data).SerializeToString(), timeout=TIMEOUT_S)
 
 
+async def round_trip(kms: Any, row: Any, index: int, completed: Any) -> str:
+    plaintext = b"%9d," % index * (row["size"] // 10)
+    while True:
+        try:
+            result = await kms.decrypt("load", await kms.encrypt("load", plaintext))
+            break
+        except novakms.Error as error:
+            if not error.retryable:
+                return str(error)
+    if next(completed) == row["kills_after"]:
+        os.kill(row["agent_pid"], signal.SIGKILL)
+    return "ok" if result == plaintext else "another call's response"
+
+
 async def call(kms: Any, row: Any, data: bytes, index: int) -> str:
     cancel_s = index % 50 / 1000 if row["cancels"] and index % 2 else None
     try:
@@ -54,8 +70,10 @@ async def main() -> None:
     kms = clients[sys.argv[1]]()
     while line := await asyncio.to_thread(sys.stdin.readline):
         row = json.loads(line)
-        data = bytes(row["size"])
-        outcomes = await asyncio.gather(*(call(kms, row, data, index) for index in range(row["calls"])))
+        data, completed = bytes(row["size"]), itertools.count(1)
+        outcomes = await asyncio.gather(*(
+            round_trip(kms, row, index, completed) if row["method"] == "round_trip"
+            else call(kms, row, data, index) for index in range(row["calls"])))
         print(json.dumps(collections.Counter(outcomes)), flush=True)
 
 
