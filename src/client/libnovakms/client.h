@@ -133,6 +133,7 @@ struct client_result {
     struct novakms_result public;   /* Must be first: the caller gets a pointer to it. */
     struct arena arena;             /* Holds everything that public points to. */
     const ProtobufCMessage *answer; /* Borrowed from the channel during the callback. */
+    bool borrows_bytes; /* From answer, so they too are valid only during the callback. */
 };
 
 /* Returns a zeroed result, or NULL if memory is exhausted. */
@@ -141,10 +142,10 @@ struct client_result *client_result_make(void);
 struct novakms_result *client_result_nomem(void);
 /* Sets the result's code, reason and message. */
 void client_result_fail(struct novakms_result *result, const struct status *why);
-/* Copies bytes into the result. Returns false if memory is exhausted. */
+/* Copies bytes into the result, unless it borrows them. Returns false if memory is exhausted. */
 bool client_result_copy(struct client_result *r, struct novakms_span *out, const uint8_t *bytes,
                         size_t len);
-/* Like client_result_copy, for a C string. NULL becomes "". */
+/* Copies a C string into the result. NULL becomes "". */
 bool client_result_text(struct client_result *r, const char **out, const char *text);
 /* Returns a zeroed array in the result, or NULL if memory is exhausted. */
 void *client_result_array(struct client_result *r, size_t count, size_t size);

@@ -29,7 +29,8 @@ RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *
  * and `wrote` it sends the later of the request's and the client's timestamps, overwriting the
  * request's; the client remembers only timestamps from nodes. Borrows the request until the result
  * or novakms_cancel. Sets *id first, because result_cb may run before this returns if memory is
- * exhausted. NOMEM: then result_cb never runs. */
+ * exhausted. NOMEM: then result_cb never runs. The result's bytes are not copied from the response,
+ * and are valid only in result_cb. */
 RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
                   novakms_result_cb result_cb);
 /* Inside a result callback: returns the borrowed generated response, or NULL after a failure. */

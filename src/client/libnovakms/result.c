@@ -47,6 +47,10 @@ bool client_result_copy(struct client_result *r, struct novakms_span *out, const
     if (len == 0) {
         return true;
     }
+    if (r->borrows_bytes) {
+        *out = (struct novakms_span){ bytes, len };
+        return true;
+    }
     uint8_t *copy = arena_take(&r->arena, len);
     if (copy == NULL) {
         return false;

@@ -101,6 +101,7 @@ RC client_start_request(struct novakms *client, const struct client_forwarded *f
         add_call(client, &forwarded->op, forwarded->timeout_ms, data, result_cb);
     ENSURE(call != NULL, NOMEM);
     call->request = (ProtobufCMessage *)(uintptr_t)forwarded->request;
+    call->result->borrows_bytes = true;
     call->is_hooked = call->is_hooked && !forwarded->skips_hooks;
     client_order_keep_given(call);
     *id = call->id;

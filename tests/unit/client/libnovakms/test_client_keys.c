@@ -327,13 +327,23 @@ static uint64_t derive_batch(struct world *w) {
     return novakms_batch_derive_at_start(w->client, &args, w, keep);
 }
 
+/* A forwarded call's bytes are valid only during its callback. */
+static void keep_key(void *data, struct novakms_result *result) {
+    static uint8_t key[32];
+    assert_true(result->bytes.len <= sizeof(key));
+    if (result->bytes.len > 0) {
+        result->bytes.ptr = memcpy(key, result->bytes.ptr, result->bytes.len);
+    }
+    keep(data, result);
+}
+
 static uint64_t forward_derive(struct world *w) {
     static Novakms__V1__DeriveRequest request = NOVAKMS__V1__DERIVE_REQUEST__INIT;
     request.generation = 1;
     const struct client_raw raw = { &novakms__v1__kms_service__descriptor, "Derive", &request.base,
                                     0 };
     uint64_t id = 0;
-    assert_ok(client_forward(w->client, &raw, &id, w, keep));
+    assert_ok(client_forward(w->client, &raw, &id, w, keep_key));
     return id;
 }
 
