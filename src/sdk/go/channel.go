@@ -106,7 +106,8 @@ func (c *channel) Invoke(ctx context.Context, method string, request, response a
 		e, isFinal := err.(*Error)
 		if !isFinal {
 			hasRun = hasRun || call.wasSent
-			isSafe := !call.wasSent || level != descriptorpb.MethodOptions_IDEMPOTENCY_UNKNOWN
+			isSafe := !call.wasSent || level != descriptorpb.MethodOptions_IDEMPOTENCY_UNKNOWN ||
+				isRotationFromVersion(request)
 			if e = interruption(err); e.Code == codes.Unavailable && isSafe && attempt < attemptsMax {
 				continue
 			}
@@ -287,12 +288,15 @@ func (c *call) refusal(code codes.Code, message string, details *pb.ErrorDetails
 	return e
 }
 
+// isRotationFromVersion reports whether the request is idempotent, although its method is not.
+func isRotationFromVersion(request any) bool {
+	rotation, ok := request.(*pb.RotateKeyRequest)
+	return ok && rotation.FromVersion != 0
+}
+
 func comparesVersion(request any) bool {
-	if rotation, ok := request.(*pb.RotateKeyRequest); ok {
-		return rotation.FromVersion != 0
-	}
 	conditional, ok := request.(interface{ GetCondition() pb.Condition })
-	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION
+	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION || isRotationFromVersion(request)
 }
 
 // isWrite reports whether the method may have an effect, as any unknown one may.
