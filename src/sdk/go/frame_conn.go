@@ -32,6 +32,8 @@ const (
 	bufferBytes = 64 << 10
 	// A caller that reads cannot watch its context, so it notices a cancellation up to this much later.
 	readTurnMax = 10 * time.Millisecond
+	// The turn for a context that cannot be cancelled. A timer that is due soon costs CPU in every call.
+	longReadTurnMax = time.Second
 )
 
 // call is one invocation of a method. From exchange until a value is sent on done, or until its caller
@@ -307,12 +309,16 @@ func (c *frameConn) writeStep(fd uintptr) bool {
 
 // ---- Reading ----
 
-// readTurn reads until the call has its result, but at most for readTurnMax. It then leaves any other calls to
+// readTurn reads until the call has its result, but at most for one turn. It then leaves any other calls to
 // a goroutine. The caller has the reader's role and the mutex, which is released meanwhile.
 func (c *frameConn) readTurn(call *call) {
+	now, turn := time.Now(), readTurnMax
+	if call.ctx.Done() == nil {
+		turn = longReadTurnMax
+	}
 	// Most calls reuse the deadline of an earlier call, because changing a timer is slow.
-	if now := time.Now(); c.readDeadline.Sub(now) < readTurnMax/2 {
-		c.setReadDeadline(now.Add(readTurnMax))
+	if left := c.readDeadline.Sub(now); left < turn/2 || left > turn {
+		c.setReadDeadline(now.Add(turn))
 	}
 	for call.deadline.After(c.readDeadline) && len(call.done) == 0 && c.readBatch() {
 	}
