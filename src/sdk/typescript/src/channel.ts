@@ -1,23 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// gRPC calls to the agent's socket.
+// A client's calls to the agent: their queue, deadlines and cancellation, and which of them are sent
+// again when the agent restarts. They share one connection, with frames if the agent serves them.
 import { resolve } from "node:path";
-import { setImmediate } from "node:timers/promises";
-import {
-  type DescMessage,
-  type DescMethodUnary,
-  type MessageInitShape,
-  type MessageShape,
-  create,
-  fromBinary,
-  toBinary,
+import type {
+  DescMessage,
+  DescMethodUnary,
+  MessageInitShape,
+  MessageShape,
 } from "@bufbuild/protobuf";
-import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
-import * as grpc from "@grpc/grpc-js";
+import { type Call, checkMaySend, methodOf, now, unsentError } from "./call";
+import { encode } from "./codec";
+import { type Fallback, dial } from "./dial";
 import { KmsError } from "./errors";
-import { checkOwner, connectError, probe } from "./socket";
-import { errorOf } from "./status";
+import { type Events, FRAME_BYTES_MAX, FrameConnection, frameBytes } from "./frames";
+import type { GrpcChannel } from "./grpc";
 import { Condition } from "./v1/kms_pb";
-import { within } from "./wait";
 
 export interface ChannelOptions {
   /** Defaults to $NOVAKMS_SOCKET, or else /tmp/novakms-UID/agent.sock. */
@@ -32,22 +29,81 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
-const State = grpc.connectivityState;
+interface Pending extends Call {
+  resolve(response: unknown): void;
+  reject(error: unknown): void;
+  onAbort?: () => void;
+  /** While it is in flight. */
+  connection?: FrameConnection<Pending>;
+  callId: number;
+  sendCount: number;
+  /** It is a write that an earlier agent may have executed. */
+  isUndecided: boolean;
+  /** Its neighbors in the queue. */
+  previous?: Pending;
+  next?: Pending;
+}
+
 const TIMEOUT_MS_MAX = 300_000; // The longest timeout that a node allows.
-const MESSAGE_BYTES_MAX = 4 << 20;
-const CONNECT_ATTEMPTS_MAX = 3;
+const SENDS_MAX = 3; // A call that crashes the agent must not do so until its deadline.
+// How long gRPC is used before the agent gets another ping.
+const FALLBACK_MS: Record<Fallback, number> = { "old agent": 60_000, "late pings": 1000 };
 
 function comparesVersion(fields: Record<string, unknown>): boolean {
   return fields.condition === Condition.VERSION || Boolean(fields.fromVersion);
 }
 
+/** The calls that wait to be sent. A call that ends there leaves at once, and frees its request. */
+class Queue {
+  first?: Pending;
+  private last?: Pending;
+
+  /** Inserts the call before `next`, or at the end. */
+  insert(call: Pending, next?: Pending): void {
+    this.link(next ? next.previous : this.last, call);
+    this.link(call, next);
+  }
+
+  remove(call: Pending): void {
+    if (call !== this.first && !call.previous) return;
+    this.link(call.previous, call.next);
+    call.previous = call.next = undefined;
+  }
+
+  private link(previous?: Pending, next?: Pending): void {
+    if (previous) previous.next = next;
+    else this.first = next;
+    if (next) next.previous = previous;
+    else this.last = previous;
+  }
+}
+
 export class Channel {
   readonly path: string;
   readonly timeoutMs: number;
-  private client?: grpc.Client;
-  /** The probe in progress, which concurrent calls share. */
-  private probing?: Promise<KmsError | undefined>;
+  /** Waiting or in flight, except with gRPC. */
+  private readonly calls = new Set<Pending>();
+  private readonly queue = new Queue();
+  /** The last is the current connection. The others complete their calls after a goaway. */
+  private connections: FrameConnection<Pending>[] = [];
+  private dialing?: AbortController;
+  private grpc?: GrpcChannel;
+  private grpcUntil = 0;
+  /** One timer serves all deadlines. It keeps the process alive while there are calls. */
+  private timer?: NodeJS.Timeout;
+  private timerAt = Number.POSITIVE_INFINITY;
+  private isFlushDue = false;
   private isClosed = false;
+
+  private readonly events: Events<Pending> = {
+    change: () => this.flushSoon(),
+    succeed: (call, response) => {
+      this.forget(call);
+      call.resolve(response);
+    },
+    fail: (call, error) => this.fail(call, error),
+    lose: (call, error) => this.repeat(call, error),
+  };
 
   constructor({ socket, timeoutMs = 10_000 }: ChannelOptions) {
     this.path = resolve(
@@ -56,101 +112,189 @@ export class Channel {
     this.timeoutMs = timeoutMs;
   }
 
+  /** Calls in flight still complete. */
   close(): void {
     this.isClosed = true;
-    this.client?.close();
+    while (this.queue.first) this.interrupt(this.queue.first);
+    this.dialing?.abort();
+    this.grpc?.close();
+    for (const connection of this.connections) connection.leave();
+    if (this.calls.size === 0) clearTimeout(this.timer);
   }
 
-  async call<I extends DescMessage, O extends DescMessage>(
+  /** Copies the fields before it returns. */
+  call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     fields: MessageInitShape<I>,
     { timeoutMs = this.timeoutMs, signal }: CallOptions,
   ): Promise<MessageShape<O>> {
-    if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
-      throw new KmsError("INVALID_ARGUMENT", "timeoutMs: must be a number");
-    const request = toBinary(method.input, create(method.input, fields));
-    if (request.length > MESSAGE_BYTES_MAX) {
-      throw new KmsError(
-        "RESOURCE_EXHAUSTED",
-        `the request has ${request.length} bytes; at most 4 MiB are allowed`,
-      );
-    }
-    const deadline = Date.now() + Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX);
-    const client = await this.connect(deadline, signal);
-    this.checkMaySend(deadline, signal);
-    const kind = {
-      isWrite: method.idempotency !== MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS,
-      comparesVersion: comparesVersion(fields),
-    };
-    return new Promise((succeed, fail) => {
-      const cancel = () => call.cancel();
-      const call = client.makeUnaryRequest(
-        `/${method.parent.typeName}/${method.name}`,
-        (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
-        (bytes) => fromBinary(method.output, bytes),
-        request,
-        { deadline },
-        (error, answer) => {
-          signal?.removeEventListener("abort", cancel);
-          if (!error) return succeed(answer as MessageShape<O>);
-          // The status follows, as it was received: grpc-js makes an error of OK without a message.
-          call.once("status", ({ code }) => {
-            const status = { ...error, code };
-            fail(errorOf(status, { ...kind, isCancelled: signal?.aborted || this.isClosed }));
-          });
-        },
-      );
-      signal?.addEventListener("abort", cancel);
-    });
-  }
-
-  private checkMaySend(deadline: number, signal?: AbortSignal): void {
-    if (this.isClosed) throw new KmsError("CANCELLED", "the client is closed");
-    if (signal?.aborted)
-      throw new KmsError("CANCELLED", "the call was cancelled before it was sent");
-    if (Date.now() >= deadline)
-      throw new KmsError("DEADLINE_EXCEEDED", "the call timed out before it was sent");
-  }
-
-  /** Connects first, so that a call without a connection is known not to have been sent. */
-  private async connect(deadline: number, signal?: AbortSignal): Promise<grpc.Client> {
-    for (let attempt = 0; attempt < CONNECT_ATTEMPTS_MAX; attempt++) {
-      this.checkMaySend(deadline, signal);
-      // On every call, because grpc-js reconnects on its own.
-      const owner = checkOwner(this.path);
-      const client = this.open();
-      const channel = client.getChannel();
-      channel.getConnectivityState(true); // Connects, and returns the state before that.
-      while (channel.getConnectivityState(false) === State.CONNECTING) {
-        const change = new Promise((done) =>
-          channel.watchConnectivityState(State.CONNECTING, deadline, done),
-        );
-        await within(change, deadline - Date.now(), signal);
-        await setImmediate(); // A GOAWAY that came with the agent's SETTINGS is processed first.
-        this.checkMaySend(deadline, signal);
-      }
-      if (channel.getConnectivityState(false) === State.READY) return client;
-      this.probing ??= probe(this.path, owner).finally(() => {
-        this.probing = undefined;
+    return new Promise((resolve, reject) => {
+      if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
+        throw new KmsError("INVALID_ARGUMENT", "timeoutMs: must be a number");
+      this.start({
+        method: methodOf(method),
+        request: encode(method.input, fields),
+        comparesVersion: comparesVersion(fields),
+        deadline: now() + Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX),
+        signal,
+        resolve,
+        reject,
+        onAbort: undefined,
+        connection: undefined,
+        callId: 0,
+        sendCount: 0,
+        isUndecided: false,
+        previous: undefined,
+        next: undefined,
       });
-      const error = await within(this.probing, deadline - Date.now(), signal);
-      if (error) throw error;
-    }
-    this.checkMaySend(deadline, signal);
-    throw connectError(this.path, "the HTTP/2 handshake failed");
+    });
   }
 
-  private open(): grpc.Client {
-    // A failed channel refuses calls during its backoff; a new one connects immediately.
-    if (this.client?.getChannel().getConnectivityState(false) === State.TRANSIENT_FAILURE) {
-      this.client.close();
-      this.client = undefined;
+  private start(call: Pending): void {
+    if (frameBytes(call) > FRAME_BYTES_MAX) {
+      const message = `the request has ${frameBytes(call)} bytes; at most 4 MiB are allowed`;
+      throw new KmsError("RESOURCE_EXHAUSTED", message);
     }
-    this.client ??= new grpc.Client(`unix://${this.path}`, grpc.credentials.createInsecure(), {
-      "grpc.enable_http_proxy": 0, // The enclave's egress proxy must not be used.
-      "grpc.enable_channelz": 0, // Statistics that cost time in every call.
-      "grpc.use_local_subchannel_pool": 1,
-    });
-    return this.client;
+    checkMaySend(call, this.isClosed);
+    if (call.signal) {
+      call.onAbort = () => this.interrupt(call);
+      call.signal.addEventListener("abort", call.onAbort);
+    }
+    if (this.calls.add(call).size === 1) this.timer?.ref();
+    this.wakeAt(call.deadline);
+    this.queue.insert(call);
+    this.flushSoon();
+  }
+
+  private forget(call: Pending): void {
+    this.queue.remove(call);
+    if (call.onAbort) call.signal?.removeEventListener("abort", call.onAbort);
+    this.calls.delete(call);
+    if (this.calls.size === 0) this.timer?.unref();
+  }
+
+  private fail(call: Pending, error: unknown): void {
+    this.forget(call);
+    if (call.isUndecided && error instanceof KmsError && !error.maybeExecuted) {
+      const message = `novakms-agent exited during the call, and another attempt failed: ${error.message}`;
+      const code = error.code === "UNAVAILABLE" ? "UNKNOWN" : error.code;
+      call.reject(new KmsError(code, message, { maybeExecuted: true }));
+    } else {
+      call.reject(error);
+    }
+  }
+
+  /** Ends a call that was cancelled or has timed out, or that waits in a closed client. */
+  private interrupt(call: Pending): void {
+    if (!call.connection) {
+      this.fail(call, unsentError(call, this.isClosed));
+      return;
+    }
+    call.connection.cancel(call.callId);
+    this.flushSoon();
+    const facts = { maybeExecuted: call.method.isWrite };
+    const error = call.signal?.aborted
+      ? new KmsError("CANCELLED", "the call was cancelled", facts)
+      : new KmsError(
+          "DEADLINE_EXCEEDED",
+          "novakms-agent did not respond before the deadline",
+          facts,
+        );
+    this.fail(call, error);
+  }
+
+  /** Queues a call that its agent has left behind, if that is safe. */
+  private repeat(call: Pending, error: KmsError): void {
+    const isSafe = call.method.isRepeatable || !error.maybeExecuted;
+    if (!isSafe || call.sendCount === SENDS_MAX || this.isClosed) {
+      this.fail(call, error);
+      return;
+    }
+    call.isUndecided ||= error.maybeExecuted;
+    call.connection = undefined;
+    let next = this.queue.first;
+    while (next?.sendCount) next = next.next; // Calls keep their order.
+    this.queue.insert(call, next);
+  }
+
+  private wakeAt(deadline: number): void {
+    if (deadline >= this.timerAt) return;
+    clearTimeout(this.timer);
+    this.timerAt = deadline;
+    this.timer = setTimeout(() => this.expire(), Math.max(Math.ceil(deadline - now()), 1));
+  }
+
+  private expire(): void {
+    const nowMs = now();
+    let earliest = Number.POSITIVE_INFINITY;
+    for (const call of this.calls) {
+      if (call.deadline <= nowMs) this.interrupt(call);
+      else earliest = Math.min(earliest, call.deadline);
+    }
+    this.timer = undefined;
+    this.timerAt = Number.POSITIVE_INFINITY;
+    this.wakeAt(earliest);
+  }
+
+  /** All calls that start before the next tick share a write. */
+  private flushSoon(): void {
+    if (this.isFlushDue) return;
+    this.isFlushDue = true;
+    process.nextTick(this.flush);
+  }
+
+  private readonly flush = (): void => {
+    this.isFlushDue = false;
+    const nowMs = now();
+    for (const connection of this.connections)
+      connection.write(nowMs, (callId) => this.dequeue(connection, callId, nowMs));
+    if (!this.queue.first || this.dialing || this.connections.at(-1)?.state === "open") return;
+    // The agent may be another one after gRPC's connection has closed.
+    if (nowMs < this.grpcUntil && this.grpc?.isConnected) this.sendWithGrpc(this.grpc);
+    else this.connect();
+  };
+
+  private dequeue(connection: FrameConnection<Pending>, callId: number, nowMs: number) {
+    while (this.queue.first && this.queue.first.deadline <= nowMs) this.interrupt(this.queue.first);
+    const call = this.queue.first;
+    if (!call) return undefined;
+    this.queue.remove(call);
+    call.connection = connection;
+    call.callId = callId;
+    call.sendCount++;
+    return call;
+  }
+
+  private async connect(): Promise<void> {
+    this.dialing = new AbortController();
+    try {
+      const result = await dial(this.path, this.dialing.signal);
+      if (typeof result === "string") {
+        if (!this.isClosed) this.fallBack(result);
+      } else if (this.isClosed) {
+        result.destroy();
+      } else {
+        this.connections = this.connections.filter(({ state }) => state !== "closed");
+        this.connections.push(new FrameConnection(result, this.events));
+      }
+    } catch (error) {
+      while (this.queue.first) this.fail(this.queue.first, error);
+    }
+    this.dialing = undefined;
+  }
+
+  private fallBack(why: Fallback): void {
+    // Unlike import(), require also works in Jest's sandbox.
+    this.grpc ??= new (require("./grpc") as typeof import("./grpc")).GrpcChannel(this.path);
+    this.grpcUntil = now() + FALLBACK_MS[why];
+    this.sendWithGrpc(this.grpc);
+  }
+
+  private sendWithGrpc(grpc: GrpcChannel): void {
+    while (this.queue.first) {
+      const call = this.queue.first;
+      this.forget(call);
+      grpc.send(call).then(call.resolve, (error) => this.fail(call, error));
+    }
   }
 }

@@ -9,10 +9,24 @@ export type Data = Uint8Array | string;
 export type Bytes = ReturnType<typeof Buffer.alloc>;
 
 const UTF8 = new TextEncoder();
+const SHORT_TEXT_MAX = 64; // V8 keeps an array of this size on its heap, where allocation is cheap.
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 /** Unlike instanceof, this accepts arrays of another vm context. */
 export function isUint8Array(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === "Uint8Array";
+}
+
+/** Several times faster than TextEncoder, for the usual keys. */
+function shortAscii(text: string): Uint8Array | undefined {
+  if (text.length > SHORT_TEXT_MAX) return undefined;
+  const encoded = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 0x7f) return undefined;
+    encoded[at] = code;
+  }
+  return encoded;
 }
 
 export function bytes(name: string, data: Data): Uint8Array {
@@ -21,7 +35,7 @@ export function bytes(name: string, data: Data): Uint8Array {
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
     refuse(`${name}: must be a Uint8Array or a well-formed string`);
   }
-  return UTF8.encode(data);
+  return shortAscii(data) ?? UTF8.encode(data);
 }
 
 /** Returns an unpooled copy. The .buffer of a pooled Buffer would expose other secrets. */
@@ -48,7 +62,9 @@ export function flag(name: string, value: unknown = false): boolean {
 }
 
 export function hex(data: Uint8Array): `0x${string}` {
-  return `0x${Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+  let digits = "";
+  for (const byte of data) digits += HEX[byte];
+  return `0x${digits}`;
 }
 
 export function uint32(name: string, value: unknown): number {

@@ -1,10 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 // The errors of failed calls, and when to retry (docs/developers/sdk.md, Errors).
-import type { status } from "@grpc/grpc-js";
 import type { Version } from "./conditions";
 
+/** In the order of their numbers, from 1. */
+export const CODES = [
+  "CANCELLED",
+  "UNKNOWN",
+  "INVALID_ARGUMENT",
+  "DEADLINE_EXCEEDED",
+  "NOT_FOUND",
+  "ALREADY_EXISTS",
+  "PERMISSION_DENIED",
+  "RESOURCE_EXHAUSTED",
+  "FAILED_PRECONDITION",
+  "ABORTED",
+  "OUT_OF_RANGE",
+  "UNIMPLEMENTED",
+  "INTERNAL",
+  "UNAVAILABLE",
+  "DATA_LOSS",
+  "UNAUTHENTICATED",
+] as const;
+
 /** gRPC's canonical codes by name, such as "NOT_FOUND". */
-export type Code = Exclude<keyof typeof status, "OK">;
+export type Code = (typeof CODES)[number];
 
 const TRANSIENT: Code[] = ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"];
 

@@ -177,10 +177,9 @@ export class KeyClient {
   /** Encrypts up to 1 MiB with the current version of an xaes-256-gcm key. */
   async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Bytes> {
     checkOptions(options, "user", "associatedData");
-    const request = {
-      ...this.cipherFields(name, options),
+    const request = Object.assign(this.cipherFields(name, options), {
       plaintext: bytes("plaintext", plaintext),
-    };
+    });
     return own((await this.channel.call(METHOD.encrypt, request, options)).ciphertext);
   }
 
@@ -239,7 +238,10 @@ export class KeyClient {
   ): Promise<keys.Signature> {
     checkOptions(options, "user", "version", "isDigest");
     const isDigest = flag("isDigest", options.isDigest);
-    const request = { ...this.versionFields(name, options), input: bytes("data", data), isDigest };
+    const request = Object.assign(this.versionFields(name, options), {
+      input: bytes("data", data),
+      isDigest,
+    });
     const signed = await this.channel.call(METHOD.sign, request, options);
     return {
       signature: own(signed.signature),

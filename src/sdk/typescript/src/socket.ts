@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks the agent's socket, and explains why a connection to it failed. grpc-js does not tell.
+// Checks the agent's socket, and explains why a connection to it failed.
 import { lstatSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname } from "node:path";
@@ -10,6 +10,8 @@ const STICKY = 0o1000;
 const PATH_BYTES_MAX = 107; // Of sun_path, without its NUL. Node would truncate a longer path.
 const FRAME_HEAD_BYTES = 9; // RFC 9113, 4.1: three bytes of length, then the type.
 const GOAWAY_TYPE = 7;
+const REFUSED_STREAM = 7;
+const GOAWAY_CODE_AT = FRAME_HEAD_BYTES + 4;
 const GOAWAY_TEXT_AT = FRAME_HEAD_BYTES + 8;
 const USE_OWN_SOCKET = "set NOVAKMS_SOCKET to the socket of your own novakms-agent";
 
@@ -76,16 +78,21 @@ export function checkOwner(path: string): number {
   return checkFile(path, path);
 }
 
-function goawayText(frames: Buffer): string | undefined {
-  for (let at = 0; at + FRAME_HEAD_BYTES <= frames.length; ) {
+/** Returns the text of the GOAWAY with which an agent declines a connection, if there is one. */
+export function refusalText(frames: Buffer): string | undefined {
+  for (let at = 0; at + GOAWAY_TEXT_AT <= frames.length; ) {
     const end = at + FRAME_HEAD_BYTES + frames.readUIntBE(at, 3);
-    if (frames[at + 3] === GOAWAY_TYPE) return frames.toString("utf8", at + GOAWAY_TEXT_AT, end);
+    if (
+      frames[at + 3] === GOAWAY_TYPE &&
+      frames.readUInt32BE(at + GOAWAY_CODE_AT) === REFUSED_STREAM
+    )
+      return frames.toString("utf8", at + GOAWAY_TEXT_AT, end);
     at = end;
   }
   return undefined;
 }
 
-function declined(path: string, owner: number, reason: string): KmsError {
+export function declined(path: string, owner: number, reason: string): KmsError {
   if (owner !== process.geteuid?.()) return wrongUser(path, `the agent runs as user ${owner}`);
   const why = reason || "it may be stopping, or have too many connections";
   return new KmsError(
@@ -94,14 +101,14 @@ function declined(path: string, owner: number, reason: string): KmsError {
   );
 }
 
-/** Connects and reads the agent's first frames. Resolves to undefined if it accepts connections. */
+/** Connects and reads the first HTTP/2 frames. Resolves to undefined if the agent accepts connections. */
 export function probe(path: string, owner: number): Promise<KmsError | undefined> {
   return new Promise((resolve) => {
     const socket = connect(path).unref(); // The timers of waiting calls keep the process alive.
     socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(connectError(path, `${code}`)));
     socket.on("end", () => resolve(declined(path, owner, "")));
     socket.on("data", (frames) => {
-      const reason = goawayText(frames);
+      const reason = refusalText(frames);
       resolve(reason === undefined ? undefined : declined(path, owner, reason));
       socket.destroy();
     });
