@@ -118,8 +118,9 @@ def test_pythons_concurrency(shop: Workshop, agent_socket: Path, how: str) -> No
           PYTHONPATH=f"{shop.dir}/site:{ROOT}/.cache/sdk/runtimes")
 
 
-def test_typescripts_concurrency(shop: Workshop, agent_socket: Path) -> None:
-    shell("node concurrency.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket)
+@pytest.mark.parametrize("topic", ["concurrency", "frames", "codec"])
+def test_typescripts_own_tests(shop: Workshop, agent_socket: Path, topic: str) -> None:
+    shell(f"node {topic}.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket)
 
 
 def test_typescript_with_other_libraries(shop: Workshop, agent_socket: Path) -> None:
