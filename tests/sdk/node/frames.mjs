@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { Client } from "novakms";
+import { Client, ConditionFailedError } from "novakms";
 import { FrameHeaderSchema } from "novakms/v1/frame_pb";
 
 const timeoutMs = 120_000;
@@ -171,26 +171,32 @@ check("a write that finds its agent gone is sent to the next", async (kms, accep
 });
 
 check("after a crash only safe calls are sent again, twice at most", async (kms, accept) => {
-  const calls = [kms.put("k", "v"), kms.get("k"), kms.disableKey("k", 1), kms.disableKey("l", 1)];
+  const calls = [
+    kms.rotateKey("k"),
+    kms.get("k"),
+    kms.disableKey("k", 1),
+    kms.rotateKey("k", { fromVersion: 1 }),
+  ];
   const errors = Promise.all(calls.map(failure));
   const arrivals = [];
   for (const count of [4, 3, 2]) {
     const peer = await accept();
     const requests = await peer.readMany(count);
     arrivals.push(requests.map(({ method }) => method.split("/")[1]).join(" "));
-    peer.socket.end(count === 3 ? frame("response", { callId: 3n, status: 7 }) : "");
+    peer.socket.end(count === 3 ? frame("response", { callId: 3n, status: 9 }) : "");
   }
   assert.deepEqual(arrivals, [
-    "Put Get DisableKey DisableKey",
-    "Get DisableKey DisableKey",
+    "RotateKey Get DisableKey RotateKey",
+    "Get DisableKey RotateKey",
     "Get DisableKey",
   ]);
   assert.deepEqual((await errors).map(verdict), [
     "UNKNOWN maybeExecuted",
     "UNAVAILABLE retryable",
     "UNKNOWN maybeExecuted",
-    "PERMISSION_DENIED maybeExecuted",
+    "FAILED_PRECONDITION maybeExecuted",
   ]);
+  assert.ok((await errors)[3] instanceof ConditionFailedError);
 });
 
 check("close lets calls in flight complete", async (kms, accept) => {

@@ -14,6 +14,7 @@ import { type Fallback, dial } from "./dial";
 import { KmsError } from "./errors";
 import { type Events, FRAME_BYTES_MAX, FrameConnection, frameBytes } from "./frames";
 import type { GrpcChannel } from "./grpc";
+import { undecided } from "./status";
 import { Condition } from "./v1/kms_pb";
 
 export interface ChannelOptions {
@@ -32,6 +33,8 @@ export interface CallOptions {
 interface Pending extends Call {
   resolve(response: unknown): void;
   reject(error: unknown): void;
+  /** It may be sent again after an unknown outcome. */
+  isRepeatable: boolean;
   onAbort?: () => void;
   /** While it is in flight. */
   connection?: FrameConnection<Pending>;
@@ -49,8 +52,12 @@ const SENDS_MAX = 3; // A call that crashes the agent must not do so until its d
 // How long gRPC is used before the agent gets another ping.
 const FALLBACK_MS: Record<Fallback, number> = { "old agent": 60_000, "late pings": 1000 };
 
+function isRotationFromVersion(fields: Record<string, unknown>): boolean {
+  return Boolean(fields.fromVersion);
+}
+
 function comparesVersion(fields: Record<string, unknown>): boolean {
-  return fields.condition === Condition.VERSION || Boolean(fields.fromVersion);
+  return fields.condition === Condition.VERSION || isRotationFromVersion(fields);
 }
 
 /** The calls that wait to be sent. A call that ends there leaves at once, and frees its request. */
@@ -131,10 +138,12 @@ export class Channel {
     return new Promise((resolve, reject) => {
       if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
         throw new KmsError("INVALID_ARGUMENT", "timeoutMs: must be a number");
+      const known = methodOf(method);
       this.start({
-        method: methodOf(method),
+        method: known,
         request: encode(method.input, fields),
         comparesVersion: comparesVersion(fields),
+        isRepeatable: known.isRepeatable || isRotationFromVersion(fields),
         deadline: now() + Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX),
         signal,
         resolve,
@@ -175,13 +184,7 @@ export class Channel {
 
   private fail(call: Pending, error: unknown): void {
     this.forget(call);
-    if (call.isUndecided && error instanceof KmsError && !error.maybeExecuted) {
-      const message = `novakms-agent exited during the call, and another attempt failed: ${error.message}`;
-      const code = error.code === "UNAVAILABLE" ? "UNKNOWN" : error.code;
-      call.reject(new KmsError(code, message, { maybeExecuted: true }));
-    } else {
-      call.reject(error);
-    }
+    call.reject(call.isUndecided && error instanceof KmsError ? undecided(error) : error);
   }
 
   /** Ends a call that was cancelled or has timed out, or that waits in a closed client. */
@@ -205,7 +208,7 @@ export class Channel {
 
   /** Queues a call that its agent has left behind, if that is safe. */
   private repeat(call: Pending, error: KmsError): void {
-    const isSafe = call.method.isRepeatable || !error.maybeExecuted;
+    const isSafe = call.isRepeatable || !error.maybeExecuted;
     if (!isSafe || call.sendCount === SENDS_MAX || this.isClosed) {
       this.fail(call, error);
       return;

@@ -35,6 +35,15 @@ export function transportError(why: string, maybeExecuted: boolean): KmsError {
   return new KmsError(maybeExecuted ? "UNKNOWN" : "UNAVAILABLE", message, { maybeExecuted });
 }
 
+/** The error of a write whose earlier attempt may have been executed. */
+export function undecided(error: KmsError): KmsError {
+  const message = `novakms-agent exited during the call, and another attempt failed: ${error.message}`;
+  const facts = { reason: error.reason, maybeExecuted: true };
+  if (error instanceof ConditionFailedError)
+    return new ConditionFailedError(error.code, message, error.version, facts);
+  return new KmsError(error.code === "UNAVAILABLE" ? "UNKNOWN" : error.code, message, facts);
+}
+
 /** The error of a batch's item, if it failed. A write's item has a stamp if it was stored. */
 export function itemError(
   item: { status?: ItemStatus; stamp?: unknown },
