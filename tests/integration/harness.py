@@ -510,7 +510,8 @@ def plain_environment(extra=None):
     names = ("PATH", "HOME", "LANG", "LC_ALL", "TMPDIR", "ASAN_OPTIONS", "UBSAN_OPTIONS",
              "TSAN_OPTIONS", "LSAN_OPTIONS", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE")
     env = {n: os.environ[n] for n in names if n in os.environ}
-    env["NOVAKMS_ANCHOR_DIR"] = os.path.join(ANCHORS.name, os.urandom(8).hex())
+    env["NOVAKMS_ANCHOR_DIR"] = tempfile.mkdtemp(dir=ANCHORS.name)
+    os.chmod(env["NOVAKMS_ANCHOR_DIR"], 0o755)
     return {**env, **CLIENT_ENVIRONMENT, **(extra or {})}
 
 

@@ -120,6 +120,43 @@ def test_a_damaged_anchor_is_not_taken_for_none(world, user):
     user.fetch(code=4)
 
 
+def test_a_bad_line_is_named(user):
+    user.anchor("add", code())
+    (path, content), = user.files().items()
+    for damaged, line in (content.replace(b"\nend", b" # v1\nend"), 3), (b"\n" + content + b"note\n", 6):
+        path.write_bytes(damaged)
+        assert f"line {line} " in user.run("anchor", code=1).stderr
+
+
+def test_an_anchor_that_cannot_be_found_stops_the_command(user):
+    user.anchor("add", code())
+    path, = user.files()
+    for name in "~/.novakms/anchors", "mistyped", path:
+        assert "not a directory" in user.run("status", "--anchor-dir", name, code=1).stderr
+    assert "$HOME" in user.run("anchor", "add", code(), "--anchor-dir=~/anchors", code=1).stderr
+    for name in path.name.upper(), path.name + ".txt", path.name + " (1)":
+        path.rename(path.with_name(name))
+        assert "Rename" in user.run("status", code=1).stderr
+        path.with_name(name).rename(path)
+    for link in path.parent, path.parent.parent:
+        link.rename(user.home / "away")
+        link.symlink_to(user.home / "unmounted")
+        assert "leads nowhere" in user.run("status", code=1).stderr
+        link.unlink()
+        (user.home / "away").rename(link)
+    user.run("status", code=4)
+
+
+def test_a_command_warns_if_no_anchor_applies(user):
+    assert "anchor" not in user.run("status").stderr
+    user.anchor("add", code(), "--chain-id", 1)
+    assert "no anchor applies" in user.run("status").stderr
+    del user.env["HOME"]
+    user.env["NOVAKMS_MEASUREMENT"] = ""
+    said = user.run("status").stderr
+    assert "HOME is not set" in said and "NOVAKMS_MEASUREMENT is set but empty" in said
+
+
 def test_naming_one_node_does_not_evade_the_anchor(world, user):
     node = world.cluster.node(1)
     named = "--server", node["url"], "--server-wallet", node["wallet"]

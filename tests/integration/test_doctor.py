@@ -165,6 +165,7 @@ def test_an_unreadable_contract_is_not_healthy(operator: Operator) -> None:
 
 def test_a_printed_command_keeps_the_options_but_no_api_key(operator: Operator) -> None:
     state = operator.site.net.state
+    operator.type('mkdir -p "Bob\'s anchors"', 0)
     line = "env -u NOVAKMS_REGISTRY novakmsctl recover " + shlex.join([
         "--registry", state["nova_app_registry"], "--rpc-url", state["rpc_url"] + "/?key=secret",
         "--anchor-dir", "Bob's anchors"])

@@ -257,6 +257,7 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
         TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
         TRY(cli_where_check(&out->where, why));
     }
+    cli_warn_if_blank("NOVAKMS_MEASUREMENT", out->where.measurements, "novakms-agent");
     if (out->where.attestation_root != NULL && out->where.measurements == NULL) {
         return FAIL(why, INVALID, "--attestation-root needs --measurement.");
     }

@@ -1,3 +1,3 @@
 nova_module(options
   SOURCES option.c where.c
-  MODULES libnovakms base)
+  MODULES libnovakms crypto base)

@@ -3,8 +3,10 @@
 #include "options/option.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/text.h"
+#include "crypto/eth.h"
 #include "libnovakms/novakms.h"
 
 bool cli_parse_text(const char *text, void *field) {
@@ -77,6 +79,11 @@ static const struct cli_option *find(const struct cli_line *line, struct span na
     return NULL;
 }
 
+static bool is_mistyped(const struct cli_option *o, const char *value) {
+    return value != NULL && o->operand != NULL && strstr(o->operand, "0x") != NULL &&
+           eth_has_wrong_checksum(text_setting(value));
+}
+
 RC cli_read_option(struct cli_line *line, struct status *why) {
     ENSURE(strncmp(line->argv[line->at], "--", 2) == 0, NOT_FOUND);
     const char *name = line->argv[line->at] + 2;
@@ -96,6 +103,9 @@ RC cli_read_option(struct cli_line *line, struct status *why) {
         line->at++;
         value = line->argv[line->at];
     }
+    if (is_mistyped(o, value)) {
+        return FAIL(why, INVALID, "--%s " ETH_WRONG_CHECKSUM ".", o->name);
+    }
     if (!o->parse(value == NULL ? "" : value, (char *)line->out + o->field)) {
         return FAIL(why, INVALID, "--%s must be %s.", o->name, o->allowed);
     }
@@ -109,9 +119,19 @@ void cli_warn_if_repeated(const struct cli_line *line, size_t idx, const char *p
     }
 }
 
+void cli_warn_if_blank(const char *variable, const char *value, const char *program) {
+    if (value == NULL && getenv(variable) != NULL && text_variable(variable) == NULL) {
+        (void)fprintf(stderr, "%s: warning: %s is set but empty, so it protects nothing.\n",
+                      program, variable);
+    }
+}
+
 RC cli_read_variable(const struct cli_line *line, size_t idx, struct status *why) {
     const struct cli_option *o = &line->options[idx];
     const char *value = o->env == NULL || line->is_given[idx] ? NULL : text_variable(o->env);
+    if (is_mistyped(o, value)) {
+        return FAIL(why, INVALID, "%s " ETH_WRONG_CHECKSUM ".", o->env);
+    }
     if (value != NULL && !o->parse(value, (char *)line->out + o->field)) {
         return FAIL(why, INVALID, "%s must be %s.", o->env, o->allowed);
     }

@@ -9,9 +9,10 @@
 
 struct cli_option {
     const char *name;
-    const char *operand; /* The value's name in --help; NULL for a flag. */
-    const char *env;     /* The fallback environment variable, or NULL. */
-    uint64_t commands;   /* A mask of the commands that accept it. */
+    const char *
+        operand; /* The value's name in --help; NULL for a flag. With "0x", checksums are verified. */
+    const char *env;   /* The fallback environment variable, or NULL. */
+    uint64_t commands; /* A mask of the commands that accept it. */
     /* Parses text into *field. Returns false if it is invalid. */
     bool (*parse)(const char *text, void *field);
     size_t field;        /* The field's offset in cli_line.out. */
@@ -42,6 +43,9 @@ RC cli_read_option(struct cli_line *line, struct status *why);
 RC cli_read_variable(const struct cli_line *line, size_t idx, struct status *why);
 /* Warns on stderr that only the last value counts, if option idx was repeated. Shows no value. */
 void cli_warn_if_repeated(const struct cli_line *line, size_t idx, const char *program);
+/* Warns on stderr if a safeguard's variable is set but empty, as after a failed $(...), and its option's `value`
+ * is NULL. */
+void cli_warn_if_blank(const char *variable, const char *value, const char *program);
 /* Prints the option's --help line to stdout. */
 void cli_print_option(const struct cli_option *o);
 

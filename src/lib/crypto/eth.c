@@ -8,6 +8,7 @@
 #include <secp256k1.h>
 #include <secp256k1_recovery.h>
 
+#include "base/text.h"
 #include "crypto/random.h"
 
 static pthread_once_t context_once = PTHREAD_ONCE_INIT;
@@ -103,6 +104,33 @@ const char *eth_format_checksummed(const struct wallet *wallet,
         }
     }
     return text;
+}
+
+static bool is_mistyped(struct span text) {
+    struct wallet wallet;
+    char right[WALLET_TEXT_BYTES];
+    if (text_read_wallet(text, &wallet).err != E_OK) {
+        return false;
+    }
+    const struct span digits = { text_trim(text).ptr + 2, (size_t)2 * WALLET_BYTES };
+    bool has_upper = false;
+    bool has_lower = false;
+    for (size_t i = 0; i < digits.len; i++) {
+        has_upper = has_upper || (digits.ptr[i] >= 'A' && digits.ptr[i] <= 'F');
+        has_lower = has_lower || digits.ptr[i] >= 'a';
+    }
+    return has_upper && has_lower &&
+           !span_equal(digits, span_str(eth_format_checksummed(&wallet, right) + 2));
+}
+
+bool eth_has_wrong_checksum(struct span list) {
+    for (struct span item = SPAN_EMPTY; text_next(&list, &item);) {
+        const struct span rest = text_find(item, "=");
+        if (is_mistyped(rest.len == 0 ? item : (struct span){ rest.ptr + 1, rest.len - 1 })) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static RC wallet_of_public_key(const secp256k1_context *ctx, const secp256k1_pubkey *key,

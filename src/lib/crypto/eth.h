@@ -52,3 +52,10 @@ struct wallet eth_wallet_of_point(const uint8_t point[static ETH_POINT_BYTES]);
 /* Like wallet_format, in the mixed case of EIP-55. */
 const char *eth_format_checksummed(const struct wallet *wallet,
                                    char text[static WALLET_TEXT_BYTES]);
+/* Returns true if a list (text_next) of addresses, each after an optional "NAME=", has a mixed-case address whose
+ * EIP-55 checksum is wrong. An address in one letter case has no checksum. Ignores other items. */
+bool eth_has_wrong_checksum(struct span list);
+/* Completes a sentence that begins with the list's name. */
+#define ETH_WRONG_CHECKSUM                                                                         \
+    "has an address with a wrong EIP-55 checksum, so it is probably mistyped. Copy it again from " \
+    "its source"

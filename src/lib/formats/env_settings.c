@@ -3,6 +3,7 @@
 #include "formats/env_settings.h"
 
 #include "base/text.h"
+#include "crypto/eth.h"
 
 RC env_settings_next(struct env_file *file, struct env_entry *out, struct status *why) {
     const char *problem = "is malformed";
@@ -25,6 +26,9 @@ RC env_settings_set(const struct env_settings *settings, const struct env_entry 
             return FAIL(why, MALFORMED, "line %zu repeats %s", entry->line, s->name);
         }
         settings->lines[i] = entry->line;
+        if (s->read == env_read_address && eth_has_wrong_checksum(value)) {
+            return FAIL(why, MALFORMED, "line %zu " ETH_WRONG_CHECKSUM, entry->line);
+        }
         if ((s->is_optional && value.len == 0) ||
             s->read(value, (char *)settings->out + s->field)) {
             return OK;

@@ -23,7 +23,8 @@ def share_file(directory: pathlib.Path, number: int) -> pathlib.Path:
 
 
 def anchor_dir(directory: pathlib.Path) -> pathlib.Path:
-    """All devnets have the same addresses, so each keeps anchors of its own."""
+    """All devnets have the same addresses, so each keeps anchors of its own. Creates the directory."""
+    (directory / "anchors").mkdir(parents=True, exist_ok=True)
     return directory / "anchors"
 
 

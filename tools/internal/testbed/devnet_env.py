@@ -31,7 +31,7 @@ def enter(net: Devnet, custodian: int | None) -> str:
         files = {"key.txt": str(key_file(net.dir, custodian))}
     else:
         raise Failure(f"there is no custodian {custodian}; enroll-version --custodians adds one")
-    home.mkdir(parents=True, exist_ok=True)
+    (home / "anchors").mkdir(parents=True, exist_ok=True)
     for name, source in {**files, "kms.cluster": state["cluster_file"]}.items():
         if not (home / name).exists():
             shutil.copy(source, home / name)

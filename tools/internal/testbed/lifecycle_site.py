@@ -104,10 +104,12 @@ class Site:
         if is_advised:
             build = str(ROOT / "build") if is_0_2_0(self.build) else self.build
         is_custodian = words[0] == "anchor" or who not in (None, self.owner, self.app)
+        anchors = self.net.dir / ("anchors" if is_custodian else "no-anchors")
+        anchors.mkdir(exist_ok=True)
         environment = {
             **CLIENT_ENVIRONMENT, "NOVAKMS_REGISTRY": state["nova_app_registry"],
             "NOVAKMS_KMS_APP_ID": str(KMS_APP_ID), "NOVAKMS_RPC_URL": state["rpc_url"],
-            "NOVAKMS_ANCHOR_DIR": str(self.net.dir / ("anchors" if is_custodian else "no-anchors"))}
+            "NOVAKMS_ANCHOR_DIR": str(anchors)}
         if "proxy" in state:
             environment["https_proxy"] = "http://" + state["proxy"]
         if "--server-wallet" in words and not is_advised:

@@ -3,12 +3,14 @@
  * atomically, so readers need no lock. */
 #include "novakmsctl/common/anchor.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,6 +26,7 @@
 #define FIRST_LINE "novakms-anchor 1"
 /* A file that was cut short must not read as one without an anchor. */
 #define LAST_LINE "end"
+#define TILDE_ADVICE "Your shell has not expanded the ~: write $HOME instead."
 #define SET_LINE "anchor set"
 #define APPROVAL_LINE "approval seen"
 
@@ -116,22 +119,29 @@ static RC read_entry(struct span line, struct ctl_anchor *out) {
     return OK;
 }
 
-static RC parse(struct span text, struct ctl_anchor *out) {
-    struct span line = SPAN_EMPTY;
-    ENSURE(text_next_line(&text, &line) && text_is(line, FIRST_LINE), MALFORMED);
-    while (text_next_line(&text, &line)) {
-        if (text_is(line, LAST_LINE)) {
-            return text.len == 0 ? OK : ERR(MALFORMED);
+/* *number is the last line that was read. TRUNCATED if the last line is missing. */
+static RC parse(struct span text, struct ctl_anchor *out, size_t *number) {
+    bool has_begun = false;
+    bool has_ended = false;
+    for (struct span line = SPAN_EMPTY; text_next_line(&text, &line);) {
+        ++*number;
+        if (line.len == 0) {
+            continue;
         }
-        if (text_is(line, SET_LINE)) {
+        ENSURE(!has_ended && has_begun != text_is(line, FIRST_LINE), MALFORMED);
+        if (!has_begun) {
+            has_begun = true;
+        } else if (text_is(line, LAST_LINE)) {
+            has_ended = true;
+        } else if (text_is(line, SET_LINE)) {
             out->is_set = true;
         } else if (text_is(line, APPROVAL_LINE)) {
             out->has_seen_approval = true;
-        } else if (line.len > 0) {
-            TRY(read_entry(line, out));
+        } else {
+            ENSURE(read_entry(line, out).err == E_OK, MALFORMED);
         }
     }
-    return ERR(TRUNCATED);
+    return has_ended ? OK : ERR(TRUNCATED);
 }
 
 /* A dangling link is not absent: its target may be on a medium that is not mounted. */
@@ -154,13 +164,18 @@ static bool read_file(const char *path, struct ctl_anchor *out) {
                      why.text);
         return false;
     }
-    if (parse(text_trim(text), out).err != E_OK) {
-        ctl_complain("your anchor %s is damaged, or of a newer release. Move it away, and set it "
-                     "again from your own records with `novakmsctl anchor add`.",
-                     path);
-        return false;
+    size_t number = 0;
+    const enum err err = parse(text, out, &number).err;
+    if (err != E_OK) {
+        ctl_complain(
+            "your anchor %s is damaged, or of a newer release: line %zu %s. Correct it, or "
+            "move the file out of its directory and set the anchor again from your own "
+            "records with `novakmsctl anchor add`.",
+            path, err == E_TRUNCATED ? number + 1 : number,
+            err == E_TRUNCATED ? "should be \"" LAST_LINE "\""
+                               : "is unknown or repeated, and notes are not allowed");
     }
-    return true;
+    return err == E_OK;
 }
 
 /* A program that runs as another user often inherits a HOME that it cannot enter. That user has no anchors. */
@@ -171,18 +186,115 @@ static bool has_foreign_home(const struct ctl_options *o) {
            (stat(home, &info) != 0 || info.st_uid != geteuid());
 }
 
+static bool has_dangling_link(char *dir) {
+    bool is_dangling = false;
+    for (size_t len = strlen(dir); len > 0 && !is_dangling; len--) {
+        const char cut = dir[len];
+        struct stat info;
+        if (cut == '/' || cut == '\0') {
+            dir[len] = '\0';
+            is_dangling = lstat(dir, &info) == 0 && stat(dir, &info) != 0 && errno != EACCES;
+            dir[len] = cut;
+        }
+    }
+    return is_dangling;
+}
+
+/* Like find_directory, but fails if the user has configured a directory that is not there. Its anchors would
+ * otherwise stop applying. The default directory may be absent, and --measurement replaces any anchor. */
+static bool reach_directory(const struct ctl_options *o, char dir[static PATH_MAX]) {
+    struct stat info;
+    if (!find_directory(o, dir)) {
+        return false;
+    }
+    if (o->where.measurements != NULL) {
+        return true;
+    }
+    if (has_dangling_link(dir)) {
+        ctl_complain("your anchors in %s cannot be read, because a link in that path leads "
+                     "nowhere. Mount its target, or give another --anchor-dir.",
+                     dir);
+        return false;
+    }
+    if (o->anchor_dir != NULL && (stat(dir, &info) != 0 || !S_ISDIR(info.st_mode))) {
+        ctl_complain("your anchors cannot be read: %s, from --anchor-dir or NOVAKMS_ANCHOR_DIR, is "
+                     "not a directory. %s",
+                     dir,
+                     dir[0] == '~' ? TILDE_ADVICE
+                                   : "Correct the path, or create the directory if you have no "
+                                     "anchors yet.");
+        return false;
+    }
+    return true;
+}
+
+/* Counts the visible files other than `name`. Writes one that looks like a renamed copy of it to `copy`. */
+static size_t count_others(const char *dir, const char *name, char copy[static NAME_MAX + 1]) {
+    struct dirent **entries = NULL;
+    const int count = scandir(dir, &entries, NULL, NULL);
+    size_t other_count = 0;
+    copy[0] = '\0';
+    for (int i = 0; i < count; i++) {
+        const char *other = entries[i]->d_name;
+        if (other[0] != '.' && strcmp(other, name) != 0) {
+            other_count++;
+            if (strncasecmp(other, name, strlen(name)) == 0 &&
+                !isdigit((unsigned char)other[strlen(name)])) {
+                text_copy(other, copy, NAME_MAX + 1);
+            }
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    return other_count;
+}
+
 bool ctl_anchor_read(const struct ctl_options *o, const struct ctl_cluster *cluster,
                      struct ctl_anchor *out) {
+    char dir[PATH_MAX];
     char path[PATH_MAX];
+    char copy[NAME_MAX + 1] = "";
     *out = (struct ctl_anchor){ 0 };
-    return has_foreign_home(o) || (ctl_anchor_path(o, cluster, path) && read_file(path, out));
+    if (!reach_directory(o, dir) || !ctl_anchor_path(o, cluster, path)) {
+        return false;
+    }
+    if (dir[0] == '\0' || has_foreign_home(o)) {
+        return true;
+    }
+    if (o->where.measurements == NULL && is_absent(path)) {
+        (void)count_others(dir, path + strlen(dir) + 1, copy);
+    }
+    if (copy[0] != '\0') {
+        ctl_complain("%s looks like your anchor for this cluster, but only %s is read. Rename the "
+                     "file, or move it out of that directory.",
+                     copy, path);
+        return false;
+    }
+    return read_file(path, out);
+}
+
+void ctl_anchor_warn_if_missed(const struct ctl_options *o, const struct ctl_cluster *cluster) {
+    char dir[PATH_MAX];
+    char path[PATH_MAX];
+    char copy[NAME_MAX + 1];
+    if (!find_directory(o, dir) || !ctl_anchor_path(o, cluster, path)) {
+        return;
+    }
+    if (dir[0] == '\0' || has_foreign_home(o)) {
+        ctl_warn("warning: no anchor applies, because HOME is not set or cannot be entered. Give "
+                 "--anchor-dir DIR, which may be empty.");
+    } else if (count_others(dir, path + strlen(dir) + 1, copy) > 0) {
+        ctl_warn("warning: no anchor applies. %s has files, but no anchor for app %" PRIu64
+                 " of this registry on chain %" PRIu64 ". See `novakmsctl anchor --help`.",
+                 dir, cluster->kms_app_id, cluster->chain_id);
+    }
 }
 
 bool ctl_anchor_survey(const struct ctl_options *o, struct ctl_anchor_survey *out) {
     char dir[PATH_MAX];
     struct dirent **entries = NULL;
     *out = (struct ctl_anchor_survey){ 0 };
-    if (!find_directory(o, dir)) {
+    if (!reach_directory(o, dir)) {
         return false;
     }
     const int count =
@@ -331,6 +443,10 @@ bool ctl_anchor_change(const struct ctl_options *o, const struct ctl_cluster *cl
     }
     if (path[0] == '\0') {
         ctl_complain("HOME is not set, so there is no place for an anchor: give --anchor-dir DIR.");
+        return false;
+    }
+    if (path[0] == '~' && is_absent(path)) {
+        ctl_complain("the anchors' directory %s does not exist. " TILDE_ADVICE, path);
         return false;
     }
     const int fd = lock_directory(path);

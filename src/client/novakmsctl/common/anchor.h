@@ -34,9 +34,13 @@ size_t ctl_anchor_find(const struct ctl_anchor *anchor, const uint8_t *measureme
 /* Writes the path of a cluster's file, or "" if the user has no home directory. */
 bool ctl_anchor_path(const struct ctl_options *o, const struct ctl_cluster *cluster,
                      char path[static PATH_MAX]);
-/* Reads a cluster's file, without its expired entries. A file that exists and cannot be read is an error. */
+/* Reads a cluster's file, without its expired entries. These are errors: a file that cannot be read, a file under
+ * a similar name, and a directory that the user has named or linked and that is not there. */
 bool ctl_anchor_read(const struct ctl_options *o, const struct ctl_cluster *cluster,
                      struct ctl_anchor *out);
+
+/* For a cluster without an anchor: warns if the user may believe that they have one. */
+void ctl_anchor_warn_if_missed(const struct ctl_options *o, const struct ctl_cluster *cluster);
 
 /* The user's files, of all clusters. */
 struct ctl_anchor_survey {

@@ -10,7 +10,7 @@ static enum ctl_exit guess_cluster(const struct ctl_options *o, struct ctl_trust
     struct ctl_anchor_survey survey;
     const bool is_read = ctl_anchor_survey(o, &survey);
     if (!o->command->is_custodian) {
-        if (survey.set_count > 0 && trust->source != CTL_TRUST_OPTION) {
+        if ((!is_read || survey.set_count > 0) && trust->source != CTL_TRUST_OPTION) {
             ctl_warn(
                 "warning: no anchor applies, because the options name a node but no cluster. Add "
                 "--measurement to check its code.");
@@ -83,6 +83,13 @@ enum ctl_exit ctl_trust_decide(const struct ctl_options *o) {
     if (trust.source != CTL_TRUST_OPTION && trust.anchor.is_set) {
         trust.source = CTL_TRUST_ANCHOR;
         trust.accepted = trust.anchor.accepted;
+    }
+    if (trust.source == CTL_TRUST_REGISTRY && trust.cluster.kms_app_id != 0) {
+        cli_warn_if_blank("NOVAKMS_ANCHOR_DIR", o->anchor_dir, "novakmsctl");
+        ctl_anchor_warn_if_missed(o, &trust.cluster);
+    }
+    if (trust.source == CTL_TRUST_REGISTRY) {
+        cli_warn_if_blank("NOVAKMS_MEASUREMENT", o->where.measurements, "novakmsctl");
     }
     *o->trust = trust;
     return CTL_DONE;

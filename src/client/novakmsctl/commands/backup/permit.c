@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "crypto/eth.h"
 #include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/common/output.h"
@@ -44,6 +45,8 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
     if (text_read_wallet(text_setting(o->operands[0]), &out->delegate).err != E_OK ||
         span_s > PERMISSION_S_MAX) {
         ctl_complain("permit needs a wallet, 0x and 40 hex digits, and a --ttl of at most 90d.");
+    } else if (eth_has_wrong_checksum(text_setting(o->operands[0]))) {
+        ctl_complain("the command " ETH_WRONG_CHECKSUM ".");
     } else if (o->signature != NULL && o->until_unix_s == 0) {
         ctl_complain("--signature needs --until, the number at the end of the signed text.");
     } else if (o->submitted != NULL && out->until_unix_s > now_unix_s + span_s) {
