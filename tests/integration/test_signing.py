@@ -88,6 +88,39 @@ def test_a_signer_refuses_hidden_and_future_dates(owned: App) -> None:
             sign(owned.key, code=USAGE)
 
 
+def test_signing_keeps_what_happened_to_the_file_meanwhile(owned: App) -> None:
+    run(*owned.where, "secret", "delete", "A", "--request", REQUEST)
+    run(*owned.where, "secret", "delete", "B", "--request", "other")
+    fields = json.loads(REQUEST.read_text())
+    fields["texts"][0]["signatures"] = theirs = ["0x" + "11" * 65]
+    pathlib.Path("cosigned").write_text(json.dumps(fields))
+    pathlib.Path("wallet").write_text(f'cp "$1" {REQUEST}\n{signing_program(str(owned.key))} "$2"\n')
+    words = "request", "sign", REQUEST, "--yes", "--sign-with"
+    run(*words, "sh wallet cosigned")
+    saved = json.loads(REQUEST.read_text())["texts"][0]["signatures"]
+    assert len(saved) == 2 and saved[:1] == theirs
+    assert "not saved" in run(*words, "sh wallet other", code=OTHER).stderr
+    assert REQUEST.read_text() == pathlib.Path("other").read_text()
+
+
+def test_a_request_that_cannot_be_used_gets_its_cause(owned: App) -> None:
+    def refusal(name: object) -> str:
+        return str(run("request", "sign", name, "--identity", owned.key, "--yes", stdin=text,
+                       code=USAGE).stderr)
+
+    run(*owned.where, "secret", "delete", "A", "--request", "-", code=USAGE)
+    assert not pathlib.Path("-").exists()
+    run(*owned.where, "secret", "delete", "A", "--request", REQUEST)
+    text = REQUEST.read_text()
+    assert "regular file" in refusal("-") and "regular file" in refusal("/dev/stdin")
+    issued = json.loads(text)["issued"]
+    for content, cause in ((text.encode("utf-16"), "UTF-16"),
+                           (text.replace("NovaKMS:", "NovaKMS:\n").encode(), "in line "),
+                           (text.replace(str(issued), str(issued + 420000)).encode(), "clock shows 20")):
+        REQUEST.write_bytes(content)
+        assert cause in refusal(REQUEST)
+
+
 def test_a_signing_program_gets_words_and_no_shell(owned: App) -> None:
     script = pathlib.Path("my signer")
     script.write_text('#!/bin/sh\nprintf "%s\\n" "$@" > words\ncat > input\necho Confirm on the device\n'

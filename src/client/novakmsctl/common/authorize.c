@@ -65,6 +65,10 @@ const char *ctl_check_until(const struct ctl_options *o) {
 }
 
 static const char *find_conflict(const struct ctl_options *o) {
+    if (o->request != NULL && strcmp(o->request, "-") == 0) {
+        return "--request needs a file's name, not -. The signers add their signatures to that "
+               "file.";
+    }
     const bool signs = o->submit[0] != NULL || o->signature != NULL || o->sign_with[0] != NULL;
     if ((o->show_text && o->request != NULL) || (ctl_signs_later(o) && signs)) {
         return "--show-text and --request exclude each other, and also --submit, --signature and "

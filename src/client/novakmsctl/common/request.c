@@ -40,6 +40,15 @@ enum ctl_exit ctl_request_add(struct ctl_request *r, const char *text) {
         json_array_append_new(r->items, json_pack("{s:s,s:[]}", "text", text, "signatures")));
 }
 
+static enum ctl_exit add_once(json_t *list, json_t *hex) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_array_get(list, i), hex) != 0) {
+            return CTL_DONE;
+        }
+    }
+    return check_memory(json_array_append(list, hex));
+}
+
 enum ctl_exit ctl_request_merge(struct ctl_request *r, const struct ctl_request *other,
                                 const char *path) {
     enum ctl_exit code = CTL_DONE;
@@ -59,7 +68,10 @@ enum ctl_exit ctl_request_merge(struct ctl_request *r, const struct ctl_request 
                          path);
             return CTL_OTHER;
         }
-        code = check_memory(json_array_extend(signatures_of(r, i), signatures_of(other, i)));
+        const json_t *added = signatures_of(other, i);
+        for (size_t j = 0; j < json_array_size(added) && code == CTL_DONE; j++) {
+            code = add_once(signatures_of(r, i), json_array_get(added, j));
+        }
     }
     return code;
 }
@@ -92,12 +104,7 @@ static enum ctl_exit keep(struct ctl_request *r, size_t idx, const struct ctl_si
         return CTL_PERMISSION;
     }
     json_auto_t *hex = jsonrpc_data_json(signature);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (json_equal(json_array_get(list, i), hex) != 0) {
-            return CTL_DONE;
-        }
-    }
-    return check_memory(json_array_append(list, hex));
+    return add_once(list, hex);
 }
 
 /* Each signer contributes one signature for each text, in the order of the texts. */

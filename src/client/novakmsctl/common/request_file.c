@@ -120,14 +120,11 @@ static RC read_account(struct ctl_account *account, const json_t *signer) {
     return OK;
 }
 
-static RC parse(struct ctl_request *r, struct span bytes) {
-    const char *why = "";
+static RC parse(struct ctl_request *r, struct span text, json_error_t *error) {
     const char *format = "";
     json_int_t issued = 0;
     json_int_t until = 0;
-    struct span text = SPAN_EMPTY;
-    TRY(text_read_document(bytes, &text, &why));
-    json_auto_t *root = json_loadb((const char *)text.ptr, text.len, JSON_REJECT_DUPLICATES, NULL);
+    json_auto_t *root = json_loadb((const char *)text.ptr, text.len, JSON_REJECT_DUPLICATES, error);
     ENSURE(json_unpack(root, "{s:s,s:I,s:I}", "format", &format, "issued", &issued, "until",
                        &until) == 0,
            MALFORMED);
@@ -148,11 +145,28 @@ enum ctl_exit ctl_request_read(struct ctl_request *r, const char *path) {
     if (!ctl_input_init(&input, path, "a request", FILE_BYTES_MAX)) {
         return CTL_USAGE;
     }
-    const enum err verdict = parse(r, (struct span){ input.bytes, input.len }).err;
+    const char *why = "";
+    struct span text = SPAN_EMPTY;
+    if (text_read_document((struct span){ input.bytes, input.len }, &text, &why).err != E_OK) {
+        ctl_complain("%s %s.", input.name, why);
+        return CTL_USAGE;
+    }
+    char date[CLOCK_TEXT_BYTES];
+    char now[CLOCK_TEXT_BYTES];
+    json_error_t error = { 0 };
+    const enum err verdict = parse(r, text, &error).err;
+    (void)clock_text(clock_unix_ms() / 1000, now);
     if (verdict == E_DENIED) {
-        ctl_complain("%s is dated in the future or expires too late, so it was altered, or a clock "
-                     "is wrong. Make a new request.",
-                     input.name);
+        ctl_complain("%s is dated in the future or expires too late. It was made on %s, and this "
+                     "machine's clock shows %s. Correct the clock that is wrong. If both are "
+                     "right, the file was altered.",
+                     input.name, clock_text(r->issued_unix_ms / 1000, date), now);
+        return CTL_USAGE;
+    }
+    if (verdict != E_OK && error.line > 0) {
+        ctl_complain("%s is damaged in line %d, or is not a file that --request has written. Mail "
+                     "and chat programs wrap long lines, so send a request as an attachment.",
+                     input.name, error.line);
         return CTL_USAGE;
     }
     if (verdict != E_OK) {
@@ -160,9 +174,8 @@ enum ctl_exit ctl_request_read(struct ctl_request *r, const char *path) {
         return CTL_USAGE;
     }
     if (r->until_unix_s != 0 && r->until_unix_s < clock_unix_ms() / 1000) {
-        char date[CLOCK_TEXT_BYTES];
-        ctl_complain("%s expired on %s; make a new request.", input.name,
-                     clock_text(r->until_unix_s, date));
+        ctl_complain("%s expired on %s; make a new request. This machine's clock shows %s.",
+                     input.name, clock_text(r->until_unix_s, date), now);
         return CTL_PERMISSION;
     }
     return CTL_DONE;

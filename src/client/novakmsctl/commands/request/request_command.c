@@ -2,9 +2,17 @@
 /* The request show and request sign commands. */
 #include "novakmsctl/commands/request/request_command.h"
 
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/request.h"
+
+#define LOCK_ATTEMPT_COUNT_MAX 1000
 
 static void print_texts(FILE *out, const struct ctl_request *r) {
     for (size_t i = 0; i < ctl_request_count(r); i++) {
@@ -61,8 +69,70 @@ enum ctl_exit ctl_request_command_show(const struct ctl_options *o) {
     return code == CTL_DONE ? print_state(o, &r) : code;
 }
 
+/* Locks the file that is now at path. Another signer replaces the file, so a lock may be on its predecessor.
+ * Returns a descriptor, or -1. */
+static int lock_file(const char *path) {
+    for (int i = 0; i < LOCK_ATTEMPT_COUNT_MAX; i++) {
+        struct stat held;
+        struct stat named;
+        int fd =
+            open(path, O_RDWR | O_CLOEXEC); /* NFS locks only a file that is open for writing. */
+        fd = fd >= 0 ? fd : open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || flock(fd, LOCK_EX) != 0 || fstat(fd, &held) != 0 ||
+            (stat(path, &named) == 0 && named.st_ino == held.st_ino)) {
+            return fd; /* Not every file system has locks. */
+        }
+        (void)close(fd);
+    }
+    return -1;
+}
+
+static bool is_same_request(const struct ctl_request *a, const struct ctl_request *b) {
+    bool is_same = ctl_request_count(a) == ctl_request_count(b) &&
+                   wallet_equal(&a->account.wallet, &b->account.wallet);
+    for (size_t i = 0; is_same && i < ctl_request_count(a); i++) {
+        is_same = strcmp(ctl_request_at(a, i), ctl_request_at(b, i)) == 0;
+    }
+    return is_same;
+}
+
+/* Adds r's signatures to the file as it is now. A wallet may have taken minutes, in which others have signed or
+ * the author has replaced the request. */
+static enum ctl_exit save(const struct ctl_options *o, const struct ctl_request *r,
+                          const char *path) {
+    AUTO(ctl_request_close) struct ctl_request current = { 0 };
+    const int fd = lock_file(path);
+    enum ctl_exit code = ctl_request_read(&current, path);
+    if (code != CTL_DONE || !is_same_request(r, &current)) {
+        ctl_complain("%s was replaced, removed or expired while you signed, so your signature was "
+                     "not saved. Ask its author, and sign the current request.",
+                     path);
+        code = CTL_OTHER;
+    }
+    code = code == CTL_DONE ? ctl_request_merge(&current, r, path) : code;
+    if (code == CTL_DONE) {
+        json_auto_t *content = ctl_request_json(&current);
+        code = ctl_json_write_file(o, path, content);
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return code == CTL_DONE ? print_state(o, &current) : code;
+}
+
 enum ctl_exit ctl_request_command_sign(const struct ctl_options *o) {
     AUTO(ctl_request_close) struct ctl_request r = { 0 };
+    char buffer[PATH_MAX];
+    char path[PATH_MAX];
+    struct stat info;
+    const char *name = ctl_path(o->operands[0], buffer);
+    const bool is_file =
+        realpath(name, path) != NULL && stat(path, &info) == 0 && S_ISREG(info.st_mode);
+    if (strcmp(name, "-") == 0 || (!is_file && stat(name, &info) == 0)) {
+        ctl_complain("request sign saves the signature in the request, so it needs a regular file. "
+                     "Save the request to a file, and sign that.");
+        return CTL_USAGE;
+    }
     enum ctl_exit code = ctl_request_read(&r, o->operands[0]);
     if (code != CTL_DONE) {
         return code;
@@ -74,10 +144,5 @@ enum ctl_exit ctl_request_command_sign(const struct ctl_options *o) {
     }
     code = ctl_request_sign(
         &r, o, o->names_identity ? CTL_REQUEST_CHECK | CTL_REQUEST_USE_KEY : CTL_REQUEST_CHECK);
-    if (code != CTL_DONE) {
-        return code;
-    }
-    json_auto_t *content = ctl_request_json(&r);
-    code = ctl_json_write_file(o, o->operands[0], content);
-    return code == CTL_DONE ? print_state(o, &r) : code;
+    return code == CTL_DONE ? save(o, &r, is_file ? path : name) : code;
 }
