@@ -83,6 +83,26 @@ def test_key_ids(port: Port) -> None:
             assert port.error(operation, {"KeyId": wrong}) == "NotFound", wrong
 
 
+def test_other_partitions_and_content_types(port: Port) -> None:
+    for partition in "aws-cn", "aws-us-gov":
+        arn = ARN.replace("aws", partition) + "key/cards"
+        assert port.call("Encrypt", **{**ENCRYPT, "KeyId": arn})["KeyId"] == arn
+    assert port.error("DescribeKey", {"KeyId": ARN.replace("aws", "awsx") + "key/cards"}) == "NotFound"
+    charset = {"Content-Type": aws_port.CONTENT_TYPE + " ; charset=utf-8"}
+    assert port.post("ListKeys", {}, **charset)[0] == 200
+
+
+def test_a_refusal_names_its_cause(port: Port) -> None:
+    blob = port.call("Encrypt", **ENCRYPT)["CiphertextBlob"]
+    for wrong, cause in ((base64.b64encode(blob) + b"\n", "base64"), (blob.hex().encode(), "hex"),
+                         (blob[7:], "format differs"), (base64.b64encode(blob[7:]), "format differs"),
+                         (b"abcd", "damaged")):
+        assert cause in port.post("Decrypt", {"CiphertextBlob": wrong})[1]["message"]
+    with port.connect() as conn:
+        conn.request("POST", "/", headers={"Content-Length": "3000000", "Expect": "100-continue"})
+        assert "too large" in json.load(conn.getresponse())["message"]
+
+
 def test_a_user_id_cannot_name_another_users_key(port: Port) -> None:
     assert len({port.call("Sign", **{**SIGN, "KeyId": name})["Signature"]
                 for name in ("wallet#alice", "wallet:1#alice")}) == 1
@@ -289,6 +309,26 @@ def test_the_application_gets_the_endpoint_and_no_credentials(node: Node) -> Non
     endpoint, = (line for line in lines if line.startswith("AWS"))
     assert endpoint.replace("AWS_ENDPOINT_URL_KMS=http://", "aws-kms=") in done.stderr
     assert {"no_proxy=example.test,127.0.0.1", "NO_PROXY=example.test,127.0.0.1"} <= set(lines)
+
+
+@pytest.mark.parametrize("hosts,added", [("localhost 127.0.0.1", True), ("a\n127.0.0.1", True),
+                                         ("127.0.0.10", True), ("a,127.0.0.1,b", False)])
+def test_only_commas_exempt_the_port_from_a_proxy(node: Node, hosts: str, added: bool) -> None:
+    assert f"no_proxy={hosts}{',127.0.0.1' * added}\n" in start(node, *OPTIONS, no_proxy=hosts).stdout
+
+
+def test_an_ignored_endpoint_gets_a_warning(node: Node, tmp_path: Any) -> None:
+    name, config = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", tmp_path / "config"
+    config.write_text("[default]\nignore_configured_endpoint_urls = true\n")
+    for env, warns in (({name: "True"}, True), ({"AWS_CONFIG_FILE": str(config)}, True),
+                       ({name: "false", "AWS_CONFIG_FILE": str(config)}, False)):
+        assert (name in start(node, *OPTIONS, **env).stderr) == warns
+
+
+def test_a_healthy_start_with_secrets_warns_of_nothing(node: Node) -> None:
+    run("--dev-dir", node.dir, "secret", "set", "TOKEN", "value")
+    done = start(node, "--app-id", "1001", "--secrets-env", "TOKEN")
+    assert "TOKEN=value" in done.stdout and "waiting for" not in done.stderr
 
 
 @pytest.mark.parametrize("words", [

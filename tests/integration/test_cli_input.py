@@ -250,3 +250,21 @@ def test_help() -> None:
         assert b"NAME@GENERATION" in run(command, "--help").stdout
     for command in "anchor", "whoami", "identity":
         assert b"options:\n\n" not in run(command, "--help").stdout + b"\n"
+
+
+def test_a_wrong_checksum_is_refused(ctl: Any) -> None:
+    right = "0x5FbDB2315678afecb367f032d93F642f64180aa3"
+    wrong = right[:-1] + "4"
+    for address in right, wrong.lower(), wrong.upper():
+        ctl("permit", address, says="")
+    for words in (("permit", wrong), ("status", "--server-wallet", f"{right},{wrong}"),
+                  ("anchor", "--registry", f"'{wrong}'"),
+                  ("cluster", "init", "f", "--kms-registry", wrong),
+                  ("verify-statement", "f", "--signer", f"0={right},1={wrong}")):
+        ctl(*words, code=USAGE, says="checksum")
+
+
+def test_a_blob_of_the_aws_port_is_named(ctl: Any) -> None:
+    blob = b"N\5files" + base64.b64decode(ctl("encrypt", "files", stdin=b"x"))
+    for form in blob, base64.b64encode(blob), blob.hex().encode():
+        ctl("decrypt", "files", stdin=form, code=USAGE, says="AWS KMS port")

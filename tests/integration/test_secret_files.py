@@ -113,6 +113,7 @@ def test_bad_files_change_nothing(instance: Instance, developer: Developer) -> N
     assert instance.receive(new.ljust(65537)) == "Refused: the file is too large"
     for text in "", "TOKEN=secret", '["a"]', '{"TOKEN": "a", "PIN": 1}':
         assert instance.receive(developer.pack(2, text)).endswith("must be a JSON object of strings")
+    assert instance.receive(developer.pack(2, '{"A": "new", "\\u0041": ""}')).endswith("occurs twice")
     assert instance.load() == values(1) and instance.receive(new) == 2
 
 

@@ -4,17 +4,22 @@
 #include "agent/application.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/secret.h"
 #include "base/text.h"
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND 127
 #define EXPORT_COUNT_MAX 4
+#define IGNORE_VARIABLE "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
+#define AWS_CONFIG_BYTES_MAX ((size_t)64 * 1024)
 
 /* The variables that the agent sets, as "NAME=value". The entries are owned. */
 struct exports {
@@ -34,12 +39,50 @@ static RC add_export(struct exports *exports, const char *name, const char *valu
 static RC exempt_loopback(struct exports *exports, const char *name, const char *other) {
     const char *hosts = text_variable(text_variable(name) != NULL ? name : other);
     hosts = hosts == NULL ? "127.0.0.1" : hosts;
+    /* Only commas separate entries for every SDK. */
+    const char *const own = "127.0.0.1";
     bool is_exempt = strcmp(hosts, "*") == 0;
-    struct span list = span_str(hosts);
-    for (struct span host = SPAN_EMPTY; !is_exempt && text_next(&list, &host);) {
-        is_exempt = text_is(host, "127.0.0.1");
+    for (const char *at = strstr(hosts, own); at != NULL && !is_exempt; at = strstr(at + 1, own)) {
+        is_exempt = (at == hosts || at[-1] == ',') && strcspn(at, ",") == strlen(own);
     }
     return add_export(exports, name, hosts, is_exempt ? "" : ",127.0.0.1");
+}
+
+/* Returns true if a profile in AWS's configuration file has the setting of IGNORE_VARIABLE. */
+static bool config_ignores_endpoint(void) {
+    static uint8_t bytes[AWS_CONFIG_BYTES_MAX];
+    struct writer buffer = { bytes, 0, sizeof(bytes) };
+    struct span text = SPAN_EMPTY;
+    struct status why = { 0 };
+    struct stat info;
+    char usual[PATH_MAX];
+    const char *home = text_variable("HOME");
+    const char *path = text_variable("AWS_CONFIG_FILE");
+    (void)snprintf(usual, sizeof(usual), "%s/.aws/config", home == NULL ? "" : home);
+    path = path == NULL ? usual : path;
+    if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
+        file_read_text(path, &buffer, &text, &why).err != E_OK) {
+        return false;
+    }
+    for (struct span line = SPAN_EMPTY; text_next_line(&text, &line);) {
+        if (text_find(line, "ignore_configured_endpoint_urls").len == line.len &&
+            text_find(line, "true").len > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only warns, because a program that passes the endpoint to its SDK is not affected. */
+static void warn_if_endpoint_is_ignored(const struct agent_options *o) {
+    const char *value = text_variable(IGNORE_VARIABLE);
+    if (agent_is_secret(o, IGNORE_VARIABLE) ||
+        (value != NULL ? !text_is(text_setting(value), "false") : config_ignores_endpoint())) {
+        (void)fprintf(stderr,
+                      "novakms-agent: warning: with " IGNORE_VARIABLE ", or that setting in AWS's "
+                      "config file, SDKs ignore " AGENT_AWS_VARIABLE " and send plaintexts to AWS. "
+                      "Remove the setting, or pass the endpoint to the SDK.\n");
+    }
 }
 
 static RC make_exports(const struct agent_listeners *listeners, struct exports *out) {
@@ -112,6 +155,9 @@ _Noreturn void agent_application_exec(const struct agent_options *o,
                                       const struct agent_listeners *listeners,
                                       struct agent_secrets *secrets) {
     struct exports exports = { 0 };
+    if (listeners->ports[AGENT_LISTENER_AWS] != 0) {
+        warn_if_endpoint_is_ignored(o);
+    }
     const size_t secrets_len = secrets == NULL ? 0 : secrets->len;
     char *copy = take_secrets(secrets, secrets_len);
     const bool is_prepared = copy != NULL && make_exports(listeners, &exports).err == E_OK;

@@ -353,8 +353,10 @@ static RC admit(const struct http_exchange *x, struct span target, struct aws_er
         }
     }
     const struct http_request *request = http_exchange_request(x);
+    struct span type = header(x, "content-type");
+    type.len -= text_find(type, ";").len; /* JSON is UTF-8, whatever the parameters say. */
     if (request->verb != HTTP_VERB_POST || request->query.len > 0 || target.len == 0 ||
-        !text_is(header(x, "content-type"), CONTENT_TYPE)) {
+        !text_is(text_trim(type), CONTENT_TYPE)) {
         return AWS_FAIL(
             error, "UnknownOperation",
             "a request must be POST / with X-Amz-Target and Content-Type: " CONTENT_TYPE);
@@ -405,4 +407,5 @@ void agent_aws_add_routes(struct http_site *site, struct agent_aws *aws) {
                                       .handle = handle,
                                       .ctx = aws };
     http_site_add(site, &route);
+    site->has_message_field = true;
 }

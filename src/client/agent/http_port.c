@@ -35,6 +35,7 @@ RC agent_http_port_init(struct agent_http_port *port, uv_loop_t *loop, const cha
     port->budget.bytes_max = BUFFER_BYTES_MAX;
     port->ops.closed = on_closed;
     port->site.has_no_upgrade = true;
+    port->site.no_memory = "novakms-agent has no memory for more requests on this port; try again";
     port->name = name;
     port->conn_count_max = conn_count_max;
     return net_io_init(&port->io, loop, &port->budget);

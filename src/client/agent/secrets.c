@@ -123,7 +123,13 @@ void agent_fetch_start(struct agent_fetch *fetch, uv_loop_t *loop) {
     (void)uv_timer_init(loop, &fetch->timer);
     fetch->timer.data = fetch;
     if (fetch->secrets != NULL && !atomic_load(&fetch->secrets->is_complete)) {
-        begin_round(fetch, 0);
+        begin_round(fetch, PAUSE_MS); /* agent_fetch_resume ends the pause. */
+    }
+}
+
+void agent_fetch_resume(struct agent_fetch *fetch) {
+    if (uv_is_active((const uv_handle_t *)&fetch->timer) != 0) {
+        (void)uv_timer_start(&fetch->timer, ask, 0, 0);
     }
 }
 

@@ -38,5 +38,7 @@ struct agent_fetch {
 
 /* Starts reading, unless there is nothing to read or an earlier agent process has finished. */
 void agent_fetch_start(struct agent_fetch *fetch, uv_loop_t *loop);
+/* Call it when the upstream begins to serve. Ends any pause before the next call. */
+void agent_fetch_resume(struct agent_fetch *fetch);
 /* Call it before closing the upstream. *fetch must stay valid for one more loop iteration. */
 void agent_fetch_close(struct agent_fetch *fetch);

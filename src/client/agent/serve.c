@@ -58,8 +58,9 @@ static void tell_parent(void) {
     (void)kill(getppid(), AGENT_SIGNAL);
 }
 
-static void create_keys(void *ctx) {
+static void resume_work(void *ctx) {
     struct agent *a = ctx;
+    agent_fetch_resume(&a->fetch);
     if (a->upstream.options->app != NULL) {
         agent_app_resume(&a->app);
     } else {
@@ -243,7 +244,7 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
     static struct agent a; /* Too large for a stack frame. */
     a.upstream = (struct agent_upstream){ .options = o,
                                           .memory = memory,
-                                          .serving_cb = create_keys,
+                                          .serving_cb = resume_work,
                                           .key_refused_cb = note_refused,
                                           .key_note_cb = note_key,
                                           .ctx = &a };

@@ -5,7 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ARN_PREFIX "arn:aws:kms:"
+#define ARN_PREFIX "arn:aws"
+#define PARTITION_BYTES_MAX 16u
 #define REGION_BYTES_MAX 63u
 
 /* Removes and returns the text before `end`, or all of it. */
@@ -39,9 +40,13 @@ static bool is_region(struct span text) {
     return text.len > 0 && text.len <= REGION_BYTES_MAX;
 }
 
-/* Reads an ARN from its region up to the key's name. */
+/* Reads an ARN from the rest of its partition up to the key's name. */
 static RC read_arn(struct span *text, struct aws_key_id *id) {
     char own[AWS_ACCOUNT_TEXT_BYTES];
+    id->partition = take_until(text, ':');
+    ENSURE(id->partition.len == 0 || (id->partition.ptr[0] == '-' && is_region(id->partition)),
+           MALFORMED);
+    ENSURE(id->partition.len <= PARTITION_BYTES_MAX && take_prefix(text, ":kms:"), MALFORMED);
     id->region = take_until(text, ':');
     ENSURE(is_region(id->region) && take_prefix(text, ":"), MALFORMED);
     const struct span account = take_until(text, ':');
@@ -87,7 +92,8 @@ const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_A
     struct span context = id->name;
     const struct span parent = take_until(&context, '#');
     const struct span parts[] = {
-        span_str(ARN_PREFIX), id->region,
+        span_str(ARN_PREFIX), id->partition,
+        span_str(":kms:"),    id->region,
         span_str(":"),        span_str(aws_account_format(id->account, account)),
         span_str(":key/"),    parent,
         span_str(version),    context

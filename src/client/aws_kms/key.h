@@ -12,6 +12,7 @@
 
 /* The spans are borrowed. */
 struct aws_key_id {
+    struct span partition; /* What follows "aws" in an ARN, such as "-cn". Usually empty. */
     struct span region;
     uint64_t account; /* The app id. */
     struct span name; /* NAME or NAME#CONTEXT. */

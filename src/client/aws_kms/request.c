@@ -168,13 +168,37 @@ static RC read_encrypt(const struct parser *p) {
     return read_cipher(p);
 }
 
+/* Says what the caller has probably passed in place of a blob. */
+static const char *diagnose_blob(const struct parser *p, struct span bytes) {
+    struct writer w = { arena_take(p->out->arena, bytes.len + 1), 0, bytes.len };
+    struct aws_blob blob = { 0 };
+    const char *why = "";
+    const char *encoded = NULL;
+    if (w.ptr != NULL && text_read_hex(bytes, &w, &why).err == E_OK) {
+        encoded = "is a blob as hex text; decode it, and pass the bytes";
+    } else if (w.ptr != NULL) {
+        w.len = 0;
+        encoded = text_read_base64(text_trim(bytes), &w, &why).err == E_OK
+                      ? "is a blob as base64 text; decode it, and pass the bytes"
+                      : NULL;
+    }
+    const struct span inner = encoded == NULL ? bytes : writer_span(&w);
+    if (inner.len > 0 && inner.ptr[0] == NAMED_KEY_CIPHERTEXT_FORMAT) {
+        return "looks like a ciphertext of novakmsctl or an SDK. This port's format differs, so "
+               "decrypt it where it was made";
+    }
+    return encoded != NULL && aws_blob_read(inner, &blob).err == E_OK
+               ? encoded
+               : "is damaged, or is not from Nova KMS";
+}
+
 static RC read_decrypt(const struct parser *p) {
     struct span bytes = SPAN_EMPTY;
     struct aws_blob blob = { 0 };
     TRY(read_bytes(p, BLOB, BLOB_BYTES_MAX, &bytes));
     if (aws_blob_read(bytes, &blob).err != E_OK) {
-        return AWS_FAIL(p->error, "InvalidCiphertext",
-                        "CiphertextBlob is damaged, or is not from Nova KMS");
+        return AWS_FAIL(p->error, "InvalidCiphertext", "CiphertextBlob %s",
+                        diagnose_blob(p, bytes));
     }
     p->out->id.name = blob.name;
     p->out->input = blob.ciphertext;

@@ -93,6 +93,10 @@ struct http_site {
     void *doubt_ctx;
     /* The port does not belong to an rpc_server, so it cannot upgrade to TLS. */
     bool has_no_upgrade;
+    /* A refusal repeats its "error" as "message", the only member that AWS's clients show. */
+    bool has_message_field;
+    /* The error message when the port's memory budget is used up. NULL: that of a node. */
+    const char *no_memory;
 };
 /* Copies route. Its path and ctx are borrowed for the life of the site. */
 void http_site_add(struct http_site *site, const struct http_route *route);

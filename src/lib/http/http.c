@@ -182,7 +182,8 @@ static void format_allowed(unsigned verbs, char out[ALLOW_BYTES]) {
  * memory runs out. */
 static void answer_refusal(struct http *http, const struct http_refusal *refusal) {
     char allow[ALLOW_BYTES];
-    json_t *body = json_pack("{s:s}", "error", refusal->why);
+    json_t *body = json_pack("{s:s,s:s*}", "error", refusal->why, "message",
+                             http->cfg.site->has_message_field ? refusal->why : NULL);
     char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
     struct http_text line = { .bytes_max = ANSWER_HEAD_BYTES };
     if (refusal->is_text) {
@@ -329,6 +330,13 @@ static void end_body(struct http *http) {
     judge_size(http);
 }
 
+static void answer_fault(struct http *http) {
+    const struct http_refusal *refusal = &http->reading.refusal;
+    const char *no_memory = http->cfg.site->no_memory;
+    answer_last(http, refusal->code,
+                refusal->code == 503 && no_memory != NULL ? no_memory : refusal->why);
+}
+
 void http_input(struct http *http, struct reader *in) {
     while (http->state == HTTP_READING && in->len > 0) {
         switch (http_reading_take(&http->reading, in)) {
@@ -347,7 +355,7 @@ void http_input(struct http *http, struct reader *in) {
             http->state = HTTP_READY;
             break;
         case HTTP_READ_FAULT:
-            answer_last(http, http->reading.refusal.code, http->reading.refusal.why);
+            answer_fault(http);
             break;
         }
     }

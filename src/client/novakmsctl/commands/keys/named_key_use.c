@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <unistd.h>
 
+#include "aws_kms/blob.h"
 #include "base/text.h"
 #include "crypto/named_key_id.h"
 #include "formats/signature.h"
@@ -41,6 +42,17 @@ static enum ctl_format detect_format(struct span input) {
     }
     const bool is_hex = text.len >= 2 && isxdigit(text.ptr[0]) && isxdigit(text.ptr[1]);
     return is_hex || text_has_0x(text) ? CTL_FORMAT_HEX : CTL_FORMAT_BASE64;
+}
+
+static bool refuse_aws_blob(struct span bytes) {
+    struct aws_blob blob = { 0 };
+    if (aws_blob_read(bytes, &blob).err != E_OK || blob.ciphertext.len == 0 ||
+        blob.ciphertext.ptr[0] != NAMED_KEY_CIPHERTEXT_FORMAT) {
+        return false;
+    }
+    ctl_complain("the input is a blob of the agent's AWS KMS port, whose format differs. Decrypt "
+                 "it through that port.");
+    return true;
 }
 
 static bool decode_ciphertext(struct ctl_input *input, struct inputs *in) {
@@ -82,7 +94,9 @@ static bool read_data(const struct ctl_options *o, const char *purpose, struct i
         return false;
     }
     if (is_ciphertext) {
-        return decode_ciphertext(&input, in);
+        return !refuse_aws_blob((struct span){ input.bytes, input.len }) &&
+               decode_ciphertext(&input, in) &&
+               !refuse_aws_blob((struct span){ in->data.ptr, in->data.len });
     }
     if (!ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, in->format,
                        &in->data)) {
