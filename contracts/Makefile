@@ -60,6 +60,7 @@ deploy: $(FORGE)
 	$(call require,NOVA_APP_REGISTRY_PROXY,the address of NovaAppRegistry)
 	$(call require,PRIVATE_KEY,the deployer's private key; the deployer becomes the owner)
 	@$(CREATE) src/KMSRegistry.sol:KMSRegistry --constructor-args $$NOVA_APP_REGISTRY_PROXY
+	@echo "Before you create the app: the platform locks Helios's URLs then. Enter host names that you control." >&2
 
 set-app-id: $(FORGE)
 	$(call require,CONTRACT_ADDRESS,the address of KMSRegistry)

@@ -86,6 +86,48 @@ def test_init_warns_of_a_wrong_app_id(world, user, app_id, warning):
     assert warning in user.init("--kms-registry", registry).stderr
 
 
+def test_init_writes_the_build_files_and_keeps_the_users_values(world, user):
+    net = world.cluster.net
+    registry, = net.make("deploy", NOVA_APP_REGISTRY_PROXY=net.state["nova_app_registry"])
+    assert "Helios" in user.init("--kms-registry", registry, code=2).stderr
+    net.make("set-app-id", CONTRACT_ADDRESS=registry, KMS_APP_ID="4949")
+    user.file.unlink()
+    assert "top of your clone" in user.init("--kms-registry", registry).stdout
+    dockerfile, listed = user.home / "Dockerfile", user.home / "src/node/keys/custodians.txt"
+    released = (ROOT / "Dockerfile").read_bytes().replace(b"\n", b"\r\n")
+    dockerfile.write_bytes(released)
+    assert "custodians.txt" in user.init("--kms-registry", registry, code=1).stderr
+    assert dockerfile.read_bytes() == released
+    listed.parent.mkdir(parents=True)
+    listed.write_text("# approval on\nneeded 2")
+    printed = json.loads(user.init("--kms-registry", registry, "--json").stdout)
+    written = dockerfile.read_bytes().decode().split("\r\n")
+    assert printed["is_build_configured"] and written[-2].startswith("ENTRYPOINT")
+    wanted = {line.lower() for line in printed["dockerfile"].splitlines()}
+    lowered = {line.lower() for line in written}
+    assert lowered - set(released.decode().lower().split("\r\n")) <= wanted <= lowered
+    assert listed.read_text() == "approval on\n# approval on\nneeded 2"
+    dockerfile.write_text(dockerfile.read_text().replace("ENV NODE_HTTP_API=false\n", ""))
+    chosen = dockerfile.read_bytes()
+    assert "replace the lines" not in user.init("--kms-registry", registry).stdout
+    user.file.unlink()
+    assert "was not changed" in user.init("--kms-registry", net.state["kms_registry"]).stderr
+    assert dockerfile.read_bytes() == chosen
+
+
+def test_the_next_rpc_server_replaces_one_that_fails(world, user):
+    good, bad = user.rpc[1], "http://" + world.cluster.node(1)["http"]
+    for urls, warns in (f"{bad}/?a,b,{good}", True), (f"'{bad} {good}'", True), (f"{good},{bad}", False):
+        user.change("rpc_url", urls)
+        assert user.run("nodes").stderr.count("next RPC server") == warns
+    user.file.unlink()
+    user.rpc = "--rpc-url", f"{bad},{good}"
+    user.init("--kms-registry", world.cluster.net.state["kms_registry"])
+    assert f"{bad},{good}" in user.file.read_text()
+    user.change("kms_registry", "0x5FbDB2315678afecb367f032d93F642f64180aa4")
+    assert "checksum" in user.run("nodes", code=2).stderr
+
+
 def test_ordinary_spellings_are_accepted(user):
     for text in ("\ufeff" + user.text.replace("\n", "\r\n"), user.text.strip().upper(),
                  re.sub("(.*)=(.*)", r'\n# note\n  \1 = "\2"  # note', user.text)):

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster file, which names a cluster's chain, contracts and RPC server (docs/operators/cluster-file.md).
+/* The cluster file, which names a cluster's chain, contracts and RPC servers (docs/operators/cluster-file.md).
  * Anybody may have written it. So it has no entry that decides which code is accepted, and the options
  * record which of their values only the file vouches for. One thread. */
 #pragma once
@@ -15,8 +15,8 @@ struct ctl_cluster_file {
     uint64_t kms_app_id;
     struct wallet app_registry;
     struct wallet kms_registry;
-    struct wallet kms_generations; /* Zero: the file names none. */
-    char rpc_url[CTL_CLUSTER_URL_BYTES];
+    struct wallet kms_generations;       /* Zero: the file names none. */
+    char rpc_url[CTL_CLUSTER_URL_BYTES]; /* A list, in order of preference. */
 };
 
 /* Parses a text of at most CTL_CLUSTER_FILE_BYTES_MAX. MALFORMED, with a message that quotes nothing. */
@@ -32,6 +32,16 @@ struct cli_where;
 RC ctl_cluster_file_compare(const struct ctl_cluster_file *file, const struct cli_where *where,
                             struct status *why);
 
+/* Removes the next URL from a list that commas or whitespace separate, and that is shorter than
+ * CTL_CLUSTER_URL_BYTES. Returns false if none is left. */
+bool ctl_rpc_next(struct span *list, char url[static CTL_CLUSTER_URL_BYTES]);
+/* Returns the first of the URLs whose server responds with where->chain_id, if that is set. Warns of each server
+ * that it passes over. The last server is not asked, so a single URL costs no request. The result is static. */
+const char *ctl_rpc_choose(const char *urls, const struct cli_where *where);
+struct jsonrpc;
+/* Asks a server for its chain. Has the errors of jsonrpc_send. */
+RC ctl_rpc_chain_id(struct jsonrpc *rpc, uint64_t *out, struct status *why);
+
 /* Returns the name of the entry that these addresses contradict, or NULL. An empty address and a missing entry
  * contradict nothing. Accepts NULL for the file. */
 const char *ctl_cluster_file_mismatch(const struct ctl_cluster_file *file, struct span kms_registry,
@@ -45,7 +55,8 @@ struct ctl_cluster_source {
     const char *path;
     const struct ctl_cluster_file *file; /* Static memory. NULL: no file is in use. */
     bool names_cluster;                  /* The user's own options do not name this cluster. */
-    bool names_rpc_url;                  /* where.rpc_url is the file's. */
+    bool
+        names_rpc_url; /* where.rpc_url is the file's: its list, until ctl_run has chosen a server. */
 };
 
 struct ctl_options;

@@ -90,6 +90,9 @@ enum ctl_exit ctl_run(const struct ctl_options *o) {
         return prepared;
     }
     const struct ctl_command *c = o->command;
+    if (o->cluster.names_rpc_url && strcmp(c->name, "anchor") != 0) { /* It needs no network. */
+        with_trust.where.rpc_url = ctl_rpc_choose(o->where.rpc_url, &o->where);
+    }
     if (c->run != NULL) {
         return c->run(&with_trust);
     }

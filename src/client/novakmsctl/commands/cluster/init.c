@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster init command: follows the contracts from one address, and writes the cluster file. The discovery
+/* The cluster init command: follows the contracts from one address, and writes the cluster file and the build's files. The discovery
  * cannot use registry/chain.h, which needs its results. */
 #include "novakmsctl/commands/cluster/init.h"
 
@@ -13,30 +13,25 @@
 #include "base/url.h"
 #include "ethereum/jsonrpc.h"
 #include "libnovakms/members.h"
+#include "novakmsctl/commands/cluster/build_files.h"
 #include "novakmsctl/common/output.h"
 #include "registry/chain.h"
 #include "registry/chain_inventory.h"
 #include "registry/contracts.h"
 
-#define NEW_ARGUMENTS "ARG NOVA_KMS_TAKEOVER=OFF\n"
-#define NEW_SETTINGS "ENV NODE_REQUIRE_TEE_KEY=true\nENV NODE_HTTP_API=false\n"
+#define HELIOS_WARNING                                                                         \
+    "warning: the platform locks Helios's two URLs when the app is created. Enter host names " \
+    "that "                                                                                    \
+    "you control, or a failed provider cannot be replaced (docs/operators/deployment.md, step 3)."
 
 struct discovery {
     struct ctl_cluster_file file;
+    const char *rpc_url; /* The server that is read, out of the file's. */
     struct wallet owner;
     bool is_new; /* KMSRegistry has no hash of a master secret. */
 };
 
 /* ---- The chain ---- */
-
-static RC read_chain_id(struct jsonrpc *rpc, uint64_t *out, struct status *why) {
-    AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
-    const json_t *result = NULL;
-    TRY(jsonrpc_batch_add(&batch, "eth_chainId", json_array()));
-    TRY(jsonrpc_send(rpc, &batch, why));
-    TRY(jsonrpc_batch_result(&batch, 0, &result, why));
-    return jsonrpc_quantity(result, out);
-}
 
 static RC read_word(struct jsonrpc *rpc, const struct wallet *contract, enum abi_function function,
                     struct abi_word *out, struct status *why) {
@@ -90,6 +85,7 @@ static RC read_registry(struct jsonrpc *rpc, struct discovery *d, struct status 
     TRY(read_word(rpc, registry, ABI_KMS_APP_ID, &word, why));
     TRY(abi_decode_number(bytes, &d->file.kms_app_id, why));
     if (d->file.kms_app_id == 0) {
+        ctl_warn(HELIOS_WARNING);
         return FAIL(why, INVALID, "KMSRegistry has no app id yet: run `make set-app-id` first");
     }
     TRY(read_word(rpc, registry, ABI_MASTER_SECRET_HASH, &word, why));
@@ -101,21 +97,21 @@ static RC read_registry(struct jsonrpc *rpc, struct discovery *d, struct status 
 static RC discover(const struct ctl_options *o, struct discovery *d, struct status *why) {
     const struct span url = text_setting(o->where.rpc_url);
     const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
-    const struct jsonrpc_cfg cfg = { .url = d->file.rpc_url,
-                                     .connect_timeout_ms = ms,
-                                     .timeout_ms = ms,
-                                     .total_ms = ms,
-                                     .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
-                                     .backoff_ms = CHAIN_RPC_BACKOFF_MS,
-                                     .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
+    struct jsonrpc_cfg cfg = { .connect_timeout_ms = ms,
+                               .timeout_ms = ms,
+                               .total_ms = ms,
+                               .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
+                               .backoff_ms = CHAIN_RPC_BACKOFF_MS,
+                               .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
     AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
     struct writer copy = { (uint8_t *)d->file.rpc_url, 0, CTL_CLUSTER_URL_BYTES - 1 };
     if (write_span(&copy, url).err != E_OK || strchr(d->file.rpc_url, '\'') != NULL) {
         return FAIL(why, INVALID, "--rpc-url must have at most 1023 bytes, and %%27 for a quote");
     }
     d->file.kms_generations = o->contracts.kms_generations;
+    cfg.url = d->rpc_url = ctl_rpc_choose(d->file.rpc_url, &o->where);
     TRY(jsonrpc_init(&rpc, &cfg, why));
-    TRY(read_chain_id(rpc, &d->file.chain_id, why));
+    TRY(ctl_rpc_chain_id(rpc, &d->file.chain_id, why));
     TRY(find_registry(rpc, &o->contracts, &d->file.kms_registry, why));
     TRY(read_registry(rpc, d, why));
     if (ctl_cluster_file_compare(&d->file, &o->where, why).err != E_OK) {
@@ -126,8 +122,9 @@ static RC discover(const struct ctl_options *o, struct discovery *d, struct stat
 }
 
 /* Only warns, because the app's form may still change. KMSRegistry's app id cannot. */
-static void check_app(const struct ctl_options *o, const struct ctl_cluster_file *file) {
-    const struct registry_chain_cfg cfg = { .rpc_url = file->rpc_url,
+static void check_app(const struct ctl_options *o, const struct discovery *d) {
+    const struct ctl_cluster_file *file = &d->file;
+    const struct registry_chain_cfg cfg = { .rpc_url = d->rpc_url,
                                             .chain_id = file->chain_id,
                                             .nova_app_registry = file->app_registry,
                                             .members_only = true,
@@ -176,19 +173,33 @@ static bool save(const char *path, const struct ctl_cluster_file *file) {
     return true;
 }
 
+static bool may_have_api_key(struct span list) {
+    char url[CTL_CLUSTER_URL_BYTES];
+    struct url_parts parts;
+    while (ctl_rpc_next(&list, url)) {
+        if (url_parse(url, &parts).err == E_OK && !parts.is_origin) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- The report ---- */
 
 /* The settings for a new cluster could lock out the applications of a running one, or prevent its takeover. */
 static void print_lines(const struct discovery *d, const char *arguments) {
-    printf("\nReplace the lines of the same names in the Dockerfile:\n\n%s", arguments);
+    printf("\nNo build file was changed. To have that done, repeat this command at the top of your "
+           "clone of Nova KMS.\nOr replace the lines of the same names in its Dockerfile:\n\n%s",
+           arguments);
     if (!d->is_new) {
         printf("\nThis cluster already has a master secret, so keep its other lines.\n");
         return;
     }
-    printf(NEW_ARGUMENTS "\nAdd these before ENTRYPOINT. Omit the second if an application needs "
-                         "the HTTP API:\n\n" NEW_SETTINGS
-                         "\nList the custodians in src/node/keys/custodians.txt, with this line "
-                         "(docs/operators/approval.md):\n\napproval on\n");
+    printf(CTL_NEW_ARGUMENTS
+           "\nAdd these before ENTRYPOINT. Omit the second if an application needs "
+           "the HTTP API:\n\n" CTL_NEW_SETTINGS
+           "\nList the custodians in src/node/keys/custodians.txt, with this line "
+           "(docs/operators/approval.md):\n\napproval on\n");
 }
 
 static enum ctl_exit tell(const struct ctl_options *o, const char *path,
@@ -213,20 +224,29 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
         ctl_warn("warning: no --kms-generations was given. A build without that contract cannot "
                  "rotate the master secret.");
     }
+    const enum ctl_build build = ctl_build_configure(arguments, d->is_new);
+    if (build == CTL_BUILD_FAILED) {
+        return CTL_OTHER;
+    }
     if (o->json) {
         return ctl_json_print(
-            json_pack("{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+}", "file", ctl_json_text(path),
+            json_pack("{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b}", "file", ctl_json_text(path),
                       "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
                       ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
                       can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new,
-                      "dockerfile", arguments, d->is_new ? NEW_ARGUMENTS NEW_SETTINGS : ""));
+                      "dockerfile", arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "",
+                      "is_build_configured", build == CTL_BUILD_CONFIGURED));
     }
     printf("cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\n"
            "owner    %s, of KMSRegistry %s\nfile     ",
            file->chain_id, file->kms_app_id, apps, owner, registry);
     ctl_print_text(stdout, path);
     printf(", for --cluster or NOVAKMS_CLUSTER\n");
-    print_lines(d, arguments);
+    if (build == CTL_BUILD_CONFIGURED) {
+        printf("build    the Dockerfile has these trust roots; review it with `git diff`\n");
+    } else {
+        print_lines(d, arguments);
+    }
     return CTL_DONE;
 }
 
@@ -235,7 +255,6 @@ enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
     const char *path = ctl_path(o->operands[0], buffer);
     struct discovery d = { 0 };
     struct status why = { 0 };
-    struct url_parts url;
     const struct rc rc = discover(o, &d, &why);
     if (rc.err != E_OK) {
         status_complete(&why, rc);
@@ -245,10 +264,13 @@ enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
     if (!save(path, &d.file)) {
         return CTL_OTHER;
     }
-    if (url_parse(d.file.rpc_url, &url).err == E_OK && !url.is_origin) {
+    if (may_have_api_key(span_str(d.file.rpc_url))) {
         ctl_warn("warning: the file has the whole RPC URL. If that contains an API key, replace it "
                  "before you share the file.");
     }
-    check_app(o, &d.file);
+    check_app(o, &d);
+    if (d.is_new) {
+        ctl_warn(HELIOS_WARNING);
+    }
     return tell(o, path, &d);
 }

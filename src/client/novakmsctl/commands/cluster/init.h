@@ -4,5 +4,5 @@
 
 #include "novakmsctl/common/options.h"
 
-/* Reads the chain, writes the cluster file, and prints the Dockerfile's lines. Returns the exit code. */
+/* Reads the chain, and writes the cluster file and the build's files. Returns the exit code. */
 enum ctl_exit ctl_cluster_init(const struct ctl_options *o);

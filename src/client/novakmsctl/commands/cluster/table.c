@@ -19,7 +19,8 @@ static const struct cli_option options[] = {
 };
 
 static const struct ctl_option_use init_options[] = {
-    { .name = "rpc-url", .help = "The JSON-RPC server to read, and to name in the file." },
+    { .name = "rpc-url",
+      .help = "The JSON-RPC server to read and to name in the file, or a comma-separated list." },
     { .name = "kms-generations" },
     { .name = "kms-registry" },
     { .name = "chain-id", .help = "Fail unless the server has this chain." },
@@ -48,7 +49,8 @@ static const struct ctl_command commands[] = {
         .operand_min = 1,
         .operand_max = 1,
         .roles = CTL_ROLE_OPERATOR,
-        .help = "Read the chain, write the file for --cluster, and show the Dockerfile's lines.",
+        .help = "Read the chain, write the file for --cluster, and put the trust roots into "
+                "./Dockerfile.",
         .example = "cluster init kms.cluster --rpc-url \"$RPC\" --kms-generations \"$CONTRACT\"",
         .options = init_options,
         .check = check_init,
