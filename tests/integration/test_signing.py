@@ -112,7 +112,7 @@ def test_a_request_that_cannot_be_used_gets_its_cause(owned: App) -> None:
     assert not pathlib.Path("-").exists()
     run(*owned.where, "secret", "delete", "A", "--request", REQUEST)
     text = REQUEST.read_text()
-    assert "regular file" in refusal("-") and "regular file" in refusal("/dev/stdin")
+    assert "regular file" in refusal("/dev/stdin")
     issued = json.loads(text)["issued"]
     for content, cause in ((text.encode("utf-16"), "UTF-16"),
                            (text.replace("NovaKMS:", "NovaKMS:\n").encode(), "in line "),

@@ -20,6 +20,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
 
 #define FILE_BYTES_MAX 4096
 #define NAME_BYTES 96
@@ -207,7 +208,7 @@ static bool reach_directory(const struct ctl_options *o, char dir[static PATH_MA
     if (!find_directory(o, dir)) {
         return false;
     }
-    if (o->where.measurements != NULL) {
+    if (ctl_trust_replaces_anchor(o)) {
         return true;
     }
     if (has_dangling_link(dir)) {
@@ -261,7 +262,7 @@ bool ctl_anchor_read(const struct ctl_options *o, const struct ctl_cluster *clus
     if (dir[0] == '\0' || has_foreign_home(o)) {
         return true;
     }
-    if (o->where.measurements == NULL && is_absent(path)) {
+    if (!ctl_trust_replaces_anchor(o) && is_absent(path)) {
         (void)count_others(dir, path + strlen(dir) + 1, copy);
     }
     if (copy[0] != '\0') {

@@ -100,6 +100,10 @@ const struct client_measurements *ctl_trust_measurements(const struct ctl_trust 
     return trust->source == CTL_TRUST_REGISTRY ? NULL : &trust->accepted;
 }
 
+bool ctl_trust_replaces_anchor(const struct ctl_options *o) {
+    return o->where.measurements != NULL;
+}
+
 bool ctl_trust_is_chosen(const struct ctl_trust *trust) {
     return trust->source == CTL_TRUST_ANCHOR || trust->source == CTL_TRUST_OPTION;
 }

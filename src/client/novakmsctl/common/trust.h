@@ -34,6 +34,8 @@ enum ctl_exit ctl_trust_check_file(const struct ctl_options *o, const struct ctl
                                    bool is_strict);
 /* Returns the measurements of which a node must prove one, borrowed; NULL if any code is accepted. */
 const struct client_measurements *ctl_trust_measurements(const struct ctl_trust *trust);
+/* Returns true if the options decide the policy whatever the anchor is, so that a missing anchor does no harm. */
+bool ctl_trust_replaces_anchor(const struct ctl_options *o);
 /* Returns true if the user has chosen the measurements, in the anchor or with --measurement. */
 bool ctl_trust_is_chosen(const struct ctl_trust *trust);
 /* Returns true if the anchor has a measurement only because of an approval that no fetch has confirmed. */

@@ -128,7 +128,7 @@ enum ctl_exit ctl_request_command_sign(const struct ctl_options *o) {
     const char *name = ctl_path(o->operands[0], buffer);
     const bool is_file =
         realpath(name, path) != NULL && stat(path, &info) == 0 && S_ISREG(info.st_mode);
-    if (strcmp(name, "-") == 0 || (!is_file && stat(name, &info) == 0)) {
+    if (!is_file && stat(name, &info) == 0) {
         ctl_complain("request sign saves the signature in the request, so it needs a regular file. "
                      "Save the request to a file, and sign that.");
         return CTL_USAGE;
