@@ -415,7 +415,9 @@ groups:
           description: "Call the custodians, who recover the secret from their shares."
           runbook: docs/operators/recovery.md
       - alert: NovaKmsDataHeld
-        expr: nova_kms_recovery_data_held == 1
+        expr: >-
+          nova_kms_recovery_data_held == 1
+          or max without (cause) (nova_kms_degraded{cause="awaiting_restore"}) == 1
         for: 1m
         labels:
           severity: critical

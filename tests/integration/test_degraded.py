@@ -93,6 +93,8 @@ def test_one_of_two_is_degraded_until_the_other_is_stopped_on_chain(pair: Cluste
     dead, = (n["instance_id"] for n in json.loads(ctl(first, "nodes", "--json"))["nodes"]
              if not n["is_self"])
     second.kill()
+    shown = first.eventually("it is degraded", lambda: (page := status(first))["degraded"] and page)
+    assert not shown["cluster"]["conditional_writes"]["available"]
     lost, = await_causes(first, "majority_lost")
     assert "Signing, decryption, derivations and plain reads work" in lost["fails"]
     third = start(pair)

@@ -3,10 +3,12 @@
 Safe as the owner. The pages supply every command; the tests supply the platform and the placeholders."""
 import argparse
 import contextlib
+import itertools
 import json
 import re
 import shlex
 import subprocess
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -20,7 +22,8 @@ from devnet_custody import FIRST_LIST, HOMES
 from lifecycle_net import SETTINGS, EagerChain, LightDevnet
 from test_doctor import read_until
 
-LIMITS = {"deployment": 15, "upgrade": 8, "runbooks/custodian-leaves": 15, "recovery": 6}
+LIMITS = {"deployment": 15, "upgrade": 7, "runbooks/custodian-leaves": 9, "recovery": 6}
+SYNC = "novakmsctl custodian sync"
 NOT_RUN = "git ", "crontab "  # They count, but would change this machine.
 CONFIRMED = "novakmsctl (approve|request sign|recovery give|(restore|rotate) .*--submit)"
 FIRST, SECOND = (1, 2, 3, 4, 5), (1, 3, 4, 5, 6)  # The lists of custodians.
@@ -44,6 +47,8 @@ class Reader(LightDevnet):
         self.exports = ""
         self.home = self.dir / HOMES / "operator"
         self.pages_done = 0
+        self.typed: Counter[int | str] = Counter()  # On this page: by custodian, or by role.
+        self.batch_count = 0
 
     @property
     def chain(self) -> Chain:
@@ -53,6 +58,8 @@ class Reader(LightDevnet):
     def reading(self, page: str) -> Iterator[None]:
         assert list(LIMITS)[self.pages_done] == page, "the previous page must pass first"
         self.left = [entry for entry in commands(page) if not entry[1].startswith(NOT_RUN)]
+        self.typed = Counter(operator=sum(who == "operator" for who, _ in commands(page)))
+        self.batch_count = 0
         yield
         assert self.left == []
         self.pages_done += 1
@@ -94,11 +101,31 @@ class Reader(LightDevnet):
         line = self.take("custodian")
         for number in numbers:
             self.run(line.replace("SHARE_TEXT", f"shares/share-{number}.txt"), number)
+            self.typed[number] += 1
+
+    @contextlib.contextmanager
+    def syncing(self, numbers: Iterable[int], last_line: str) -> Iterator[dict[int, str]]:
+        """Keeps the custodians' command running. The result has their output after the block."""
+        line, printed = self.take("custodian"), dict[int, str]()
+        with contextlib.ExitStack() as stack:
+            running = {}
+            for number in numbers:
+                running[number] = stack.enter_context(subprocess.Popen(**self.terminal(line, number)))
+                stack.callback(running[number].terminate)
+                self.typed[number] += 1
+            for process in running.values():
+                read_until(iter(process.stdout or ()), "Waiting for")
+            yield printed
+            for number, process in running.items():
+                printed[number] = "".join(process.stdout or ())
+                assert printed[number].splitlines()[-1].startswith(last_line), printed
+                assert process.wait() == last_line.startswith("Decide")
 
     def sign(self) -> None:
         line = self.take("signer")
         for key in self.safe.key_files[1:]:
             self.run(line.replace("--ledger", "--private-key " + devnet_safe.private_key(key)))
+            self.typed["signer"] += 1
 
     @contextlib.contextmanager
     def follow(self) -> Iterator[Iterator[str]]:
@@ -173,20 +200,17 @@ class Reader(LightDevnet):
 
     def execute(self, name: str = "batch.json") -> None:
         self.batch(name)
+        self.batch_count += name == "batch.json"
         self.safe.execute_batch(self.dir / "loaded.json")
 
     def retire_three(self, guide: Iterator[str]) -> None:
         stopped: set[int] = set()
-
-        def next_ids() -> list[int]:
-            ids = [int(tx["data"][10:74], 16) for tx in self.batch()]
-            return ids if stopped.isdisjoint(ids) else []
         while len(stopped) < 3:
-            read_until(guide, "step: stop")
-            ids = eventually("the next batch", next_ids)
-            self.kill_instances(ids)
-            self.safe.execute_batch(self.dir / "loaded.json")
-            stopped.update(ids)
+            ids = set(map(int, re.findall(r"\d+", read_until(guide, "step: stop")))) - stopped
+            self.kill_instances(list(ids))
+            stopped |= ids
+        assert {int(tx["data"][10:74], 16) for tx in self.batch()} == stopped
+        self.execute()
 
     def revoke(self, guide: Iterator[str]) -> None:
         read_until(guide, "step: revoke")
@@ -209,6 +233,13 @@ def test_the_operator_types_few_commands(page: str) -> None:
     assert not re.search(r"[;&|`]|\$\(", "".join(typed))
 
 
+def test_a_custodian_has_one_short_page_with_the_commands_of_the_others() -> None:
+    assert len((ROOT / "docs/operators/custodian.md").read_text().split()) <= 1200
+    own = {line for _, line in commands("custodian")}
+    for page in "upgrade", "runbooks/custodian-leaves", "recovery":
+        assert {line for who, line in commands(page) if who == "custodian"} <= own
+
+
 def test_deployment(reader: Reader) -> None:
     with reader.reading("deployment"):
         reader.up(argparse.Namespace(
@@ -225,7 +256,7 @@ def test_deployment(reader: Reader) -> None:
         assert "origin: generated" in reader.type()
         reader.custodians(FIRST)  # anchor add
         reader.custodians(FIRST)  # doctor
-        reader.custodians(FIRST)  # fetch
+        reader.custodians(FIRST)  # sync
         reader.values["0xBACKUP_WALLET"] = reader.type().split()[0]
         reader.type()
         reader.sign()
@@ -236,35 +267,38 @@ def test_deployment(reader: Reader) -> None:
 
 
 def test_upgrade(reader: Reader) -> None:
-    with reader.reading("upgrade"):
+    with reader.reading("upgrade"), contextlib.ExitStack() as custodians:
         reader.enroll(2)
         with reader.follow() as guide:
             reader.deploy_three(guide)
             read_until(guide, "step: awaiting-approval")
-            reader.custodians(FIRST[:3])  # approve
+            asked = reader.run(SYNC, FIRST[0], status=1).splitlines()[-1]
+            assert "novakmsctl approve" in asked and reader.values["0xNEW"] not in asked
+            assert reader.values["0xNEW"] not in reader.run("novakmsctl anchor", FIRST[0])
+            reader.custodians(FIRST)  # approve
+            printed = custodians.enter_context(reader.syncing(FIRST, "Nothing to do."))
             reader.await_new_nodes()
             reader.type()
             reader.retire_three(guide)
             assert "Revoke version" not in "".join(guide)
-        reader.custodians(FIRST)  # anchor add
-        reader.custodians(FIRST)  # fetch
         reader.cron()
         reader.type()
         reader.add_nodes(1, version=2)
         reader.await_new_nodes()
-        reader.until(reader.take(), "No problem was found")
+        assert "custodian-not" not in reader.until(reader.take(), "No problem was found")
         reader.values["ID"] = str(int(reader.chain.call(
             reader.state["nova_app_registry"], "getInstanceByWallet(address)",
             reader.nodes[-4]["wallet"])[1], 16))
         reader.kill(reader.nodes[-4])
-        with reader.follow() as guide:
-            read_until(guide, "step: instance-unreachable")
-            reader.execute()
-            read_until(guide, "step: done")
+        assert "does not exist" in reader.run("novakmsctl upgrade 2 --revoke-newer 3", status=1)
         with reader.follow() as guide:
             reader.revoke(guide)
-        reader.custodians(FIRST)  # anchor remove
         reader.until("novakmsctl doctor", "No problem was found")
+    assert all(reader.values["0xOLD"] in text for text in printed.values())
+    assert reader.run("novakmsctl anchor", FIRST[0]).split("accepts")[1].split()[:2] == [
+        reader.values["0xNEW"], "This"]
+    assert reader.typed.total() <= 18 and max(reader.typed[number] for number in FIRST) <= 2
+    assert reader.batch_count == 2
 
 
 def test_a_custodian_leaves(reader: Reader) -> None:
@@ -274,34 +308,62 @@ def test_a_custodian_leaves(reader: Reader) -> None:
         with reader.follow() as guide:
             reader.deploy_three(guide)
             read_until(guide, "step: awaiting-approval")
-            reader.custodians(SECOND[:3])  # approve
-            read_until(guide, "step: too-few-shares")
-            reader.custodians(SECOND)  # anchor add
-            reader.custodians(SECOND)  # fetch
-            reader.retire_three(guide)
-            reader.revoke(guide)
-        reader.custodians(SECOND[:-1])  # anchor remove
+            reader.custodians(SECOND[:-1])  # approve
+            with reader.syncing(SECOND[:-1], "Nothing to do."):
+                reader.await_new_nodes()
+                rest, reader.left = reader.left, [("custodian", c) for _, c in commands("custodian")[:2]]
+                reader.custodians(SECOND[-1:])  # anchor add
+                reader.custodians(SECOND[-1:])  # sync
+                reader.left = rest
+                reader.retire_three(guide)
+                reader.revoke(guide)
+        assert "rotation-due" in reader.run("novakmsctl doctor", status=1)
         reader.until("novakmsctl rotate --status", "no rotation is in progress")
         reader.type()
         reader.sign()
         with reader.follow() as guide:
             read_until(guide, "voters: 3 of 3")
-            reader.custodians(SECOND)  # fetch
-            reader.execute("rotate.json")
+            assert "Next, the custodians" in reader.run("novakmsctl doctor", status=1)
+            with reader.syncing(SECOND, "Decide: destroy") as printed:
+                reader.execute("rotate.json")
             assert "Custodian 2" not in "".join(guide)
-        fetch = reader.take("custodian")
-        for number in SECOND:
-            for name in re.findall(r"(?m)^    (\S+)$", reader.until(fetch, "Destroy all", number)):
+        for number, text in printed.items():
+            for name in re.findall(r"(?m)^    (\S+)$", text):
                 (reader.home.parent / f"custodian-{number}" / name).unlink()
-        reader.custodians(SECOND)  # check
         assert "generation 1" in reader.type(2)
         reader.until(reader.take(), "No problem was found")
+    # The new custodian's age-keygen is the one more.
+    assert reader.typed.total() + 1 <= 27 and max(reader.typed[number] for number in SECOND) <= 3
+    assert reader.batch_count == 2
+    bare = "-C / -u NOVAKMS_CLUSTER -u NOVAKMS_RPC_URL " + SYNC
+    assert reader.run(bare, SECOND[0]).endswith("Nothing to do.\n")
+    folder = reader.home.parent / f"custodian-{SECOND[1]}/shares"
+    folder.rename(folder.with_name("unmounted"))
+    assert reader.run(bare, SECOND[1], status=1) == "" and not folder.exists()
+
+
+def test_a_lost_majority_can_become_a_total_loss_once_both_ways_back_are_checked(reader: Reader) -> None:
+    for node in reader.nodes[-2:]:
+        reader.kill(node)
+    gone, = re.findall(r"--gone [\d,]+", reader.until("novakmsctl recover --once", "majority-lost"))
+    offered = reader.until(f"novakmsctl recover --once {gone}", "--give-up")
+    line, = re.findall(r"novakmsctl recover .*--give-up.*", offered)
+    with subprocess.Popen(**reader.terminal(line)) as process:
+        try:
+            guide = iter(process.stdout or ())
+            reader.run(read_until(guide, "novakmsctl backup node-"))
+            read_until(guide, "step: restart")
+            said = " ".join("".join(guide).split())
+            assert "every key is lost" in said and "cast send" not in said
+        finally:
+            process.terminate()
+    saved, = reader.home.glob("node-*.unproven")
+    saved.unlink()  # The next page restores the scheduled backup.
 
 
 def test_total_loss(reader: Reader) -> None:
     with reader.reading("recovery"):
-        for node in reader.nodes[-3:]:
-            reader.kill(node)
+        reader.kill(reader.nodes[-3])
         reader.exports = "unset NOVAKMS_CLUSTER\n" + reader.take() + "\n"
         reader.values["IDS"], = re.findall(r"--gone ([\d,]+)", reader.run(reader.take(), status=1))
         with reader.follow() as guide:
@@ -310,7 +372,9 @@ def test_total_loss(reader: Reader) -> None:
             for node in reader.nodes[-3:]:
                 reader.await_node(node, DEADLINE_S, may_need_shares=True)
             reader.custodians(SECOND[2:])
-            read_until(guide, "step: awaiting-restore")
+            assert "do not fit" not in "".join(itertools.takewhile(
+                lambda line: "step: awaiting-restore" not in line, guide))
+            reader.until("novakmsctl status --json", '"awaiting_restore"')
             reader.until("novakmsctl recovery check shares --identity key.txt", "can recover", SECOND[0])
             reader.type()
             reader.sign()
@@ -318,6 +382,8 @@ def test_total_loss(reader: Reader) -> None:
             read_until(guide, "step: instance-unreachable")
             reader.execute()
             read_until(guide, "step: done")
+        assert "backup-due" in reader.run("novakmsctl doctor", status=1)
+        reader.run("novakmsctl backup kms.backup --identity backup.key --permission permission")
         reader.until(reader.take(), "No problem was found")
     assert reader.as_app("get kept --consistent").split() == reader.as_app(
         "derive disk --kdf nova-v2").split()

@@ -248,3 +248,14 @@ def test_a_wrong_entry_strands_neither_the_data_nor_the_recovery(tmp_path: pathl
             site.node.eventually("it lacks the pin", lambda: recovery_of(site.node).generations.missing)
             shown = site.run("recovery", "status").stdout
             assert "The build pins a generation" in shown and "--skip" not in shown
+
+
+def test_a_revoked_node_does_not_wait_for_its_tick(tmp_path: pathlib.Path) -> None:
+    with contextlib.closing(Chain()) as chain:
+        site = Site(chain, tmp_path)
+        with contextlib.closing(site.cluster):
+            site.start(1, KMS_NODE_TICK_SECONDS="900", REGISTRY_CACHE_TTL_SECONDS="1800")
+            site.node.await_ready()
+            chain.run(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
+            site.node.await_reason("REVOKED")
+            site.backup("last", "--unproven")

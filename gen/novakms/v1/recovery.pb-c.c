@@ -682,7 +682,7 @@ void   novakms__v1__resume_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__resume_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[7] =
+static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[8] =
 {
   {
     "number",
@@ -768,6 +768,18 @@ static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "ready_version",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Custodian, ready_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__custodian__field_indices_by_name[] = {
   3,   /* field[3] = has_fetched */
@@ -775,14 +787,16 @@ static const unsigned novakms__v1__custodian__field_indices_by_name[] = {
   4,   /* field[4] = has_given */
   2,   /* field[2] = name */
   0,   /* field[0] = number */
+  7,   /* field[7] = ready_version */
   1,   /* field[1] = recipient */
   5,   /* field[5] = was_wrong */
 };
-static const ProtobufCIntRange novakms__v1__custodian__number_ranges[2 + 1] =
+static const ProtobufCIntRange novakms__v1__custodian__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 30, 6 },
-  { 0, 7 }
+  { 70, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
 {
@@ -792,10 +806,10 @@ const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
   "Novakms__V1__Custodian",
   "novakms.v1",
   sizeof(Novakms__V1__Custodian),
-  7,
+  8,
   novakms__v1__custodian__field_descriptors,
   novakms__v1__custodian__field_indices_by_name,
-  2,  novakms__v1__custodian__number_ranges,
+  3,  novakms__v1__custodian__number_ranges,
   (ProtobufCMessageInit) novakms__v1__custodian__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -817,7 +831,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[17] =
 {
   {
     "needed",
@@ -987,24 +1001,63 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reports_readiness",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, reports_readiness),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_former_custodian",
+    71,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, has_former_custodian),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_recovered",
+    72,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, is_recovered),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
   12,   /* field[12] = can_hand_over */
   4,   /* field[4] = collector */
   1,   /* field[1] = custodians */
   10,   /* field[10] = generations */
+  15,   /* field[15] = has_former_custodian */
   9,   /* field[9] = held_data */
   6,   /* field[6] = hold_id */
   5,   /* field[5] = is_data_held */
+  16,   /* field[16] = is_recovered */
   13,   /* field[13] = is_stranded */
   3,   /* field[3] = is_waiting */
   7,   /* field[7] = kms_registry */
   2,   /* field[2] = master_secret_hash */
   0,   /* field[0] = needed */
+  14,   /* field[14] = reports_readiness */
   11,   /* field[11] = requires_approval */
   8,   /* field[8] = takeover_loss */
 };
-static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[6 + 1] =
+static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 20, 8 },
@@ -1012,7 +1065,8 @@ static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges
   { 35, 11 },
   { 50, 12 },
   { 60, 13 },
-  { 0, 14 }
+  { 70, 14 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -1022,10 +1076,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  14,
+  17,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
-  6,  novakms__v1__get_recovery_response__number_ranges,
+  7,  novakms__v1__get_recovery_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1391,7 +1445,7 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_share_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__fetch_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_descriptors[4] =
 {
   {
     "recipient",
@@ -1429,17 +1483,31 @@ static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "ready_version",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmShareRequest, ready_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__confirm_share_request__field_indices_by_name[] = {
   1,   /* field[1] = proof */
+  3,   /* field[3] = ready_version */
   0,   /* field[0] = recipient */
   2,   /* field[2] = secret_hash */
 };
-static const ProtobufCIntRange novakms__v1__confirm_share_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange novakms__v1__confirm_share_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 30, 2 },
-  { 0, 3 }
+  { 70, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__confirm_share_request__descriptor =
 {
@@ -1449,10 +1517,10 @@ const ProtobufCMessageDescriptor novakms__v1__confirm_share_request__descriptor 
   "Novakms__V1__ConfirmShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ConfirmShareRequest),
-  3,
+  4,
   novakms__v1__confirm_share_request__field_descriptors,
   novakms__v1__confirm_share_request__field_indices_by_name,
-  2,  novakms__v1__confirm_share_request__number_ranges,
+  3,  novakms__v1__confirm_share_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__confirm_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

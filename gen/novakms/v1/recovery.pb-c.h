@@ -65,10 +65,14 @@ struct  Novakms__V1__Custodian
    * Like has_fetched, for the generation that a rotation has prepared.
    */
   protobuf_c_boolean has_fetched_pending;
+  /*
+   * The last `ready_version` of the custodian's ConfirmShare, or 0.
+   */
+  uint64_t ready_version;
 };
 #define NOVAKMS__V1__CUSTODIAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__custodian__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__GetRecoveryRequest
@@ -141,10 +145,22 @@ struct  Novakms__V1__GetRecoveryResponse
    * The node has the secret and the data, but cannot read the chain or is no longer a member.
    */
   protobuf_c_boolean is_stranded;
+  /*
+   * The node fills `ready_version` and the two fields below. False up to release 0.3.0.
+   */
+  protobuf_c_boolean reports_readiness;
+  /*
+   * Somebody who is not on this list has confirmed a share of the newest generation.
+   */
+  protobuf_c_boolean has_former_custodian;
+  /*
+   * With is_waiting: the shares have yielded the secret, and the node is about to use it.
+   */
+  protobuf_c_boolean is_recovered;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0, 0, 0 }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -279,10 +295,15 @@ struct  Novakms__V1__ConfirmShareRequest
    * The hash of the share's generation, from its text. Empty: the newest generation in use.
    */
   ProtobufCBinaryData secret_hash;
+  /*
+   * Not 0: the custodian has checked that they would give their share to nodes of this enrolled
+   * version. The cluster only records that for the operator. Older releases ignore it.
+   */
+  uint64_t ready_version;
 };
 #define NOVAKMS__V1__CONFIRM_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__confirm_share_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__ConfirmShareResponse

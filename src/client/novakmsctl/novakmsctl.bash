@@ -6,13 +6,14 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
     'app') echo 'init pin show check key' ;;
     'app key') echo 'add rotate activate retire' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
     'request') echo 'show sign' ;;
+    'custodian') echo 'sync' ;;
     'recovery') echo 'status fetch check give resume' ;;
     'batch') echo 'derive get put FILE' ;;
     'verify-statement') echo 'FILE' ;;
@@ -82,6 +83,7 @@ _novakmsctl_values() {
     *' --nodes') echo '' ;;
     *' --nonce') echo '' ;;
     'certificate --out') echo 'DIR' ;;
+    'custodian sync --out') echo 'DIR' ;;
     'recovery fetch --out') echo 'DIR' ;;
     *' --out') echo 'FILE' ;;
     *' --permission') echo 'FILE' ;;
@@ -124,7 +126,7 @@ _novakmsctl() {
             ! _novakmsctl_values "$command" "$text" >/dev/null || option=$text
         else
             case $command in
-            '' | 'app' | 'app key' | 'key' | 'secret' | 'cluster' | 'request' | 'recovery')
+            '' | 'app' | 'app key' | 'key' | 'secret' | 'cluster' | 'request' | 'custodian' | 'recovery')
                 command+=${command:+ }$text
                 ;;
             *) operand_count=$((operand_count + 1)) ;;

@@ -116,6 +116,9 @@ void bootstrap_step(struct bootstrap *b, const struct bootstrap_event *event,
     } else {
         discard_stray(event, out);
     }
+    if (event->doubts_membership) {
+        task_hasten(b, BOOTSTRAP_MEMBERSHIP);
+    }
     kept_follow(b, out);
     goal_pursue(b, out);
     bootstrap_check(b);

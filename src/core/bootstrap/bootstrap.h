@@ -133,8 +133,9 @@ enum bootstrap_tx {
 /* The input of a step: a task has finished, or (is_tick) time has passed. */
 struct bootstrap_event {
     bool is_tick;
-    uint64_t now_ms; /* Monotonic; never goes back. */
-    uint32_t random; /* Jitter for retries. */
+    bool doubts_membership; /* The list of members lacks this node: read its entry now. */
+    uint64_t now_ms;        /* Monotonic; never goes back. */
+    uint32_t random;        /* Jitter for retries. */
     /* The remaining fields describe a finished task. */
     enum bootstrap_task task;
     uint32_t ticket;    /* From the action. Results with an outdated ticket are ignored. */

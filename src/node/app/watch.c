@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "state/moment.h"
+#include "state/stranded.h"
 
 /* Check often until the node serves, so that it starts quickly. */
 #define WATCH_STARTING_MS 20u
@@ -131,6 +132,11 @@ static void watch_members(struct node *node) {
         node->members_block = node->members->head_block;
         cluster_set_members(node->env.cluster, &node->env.wallet, node->members);
         tell_living(node);
+    }
+    /* The others have dropped a revoked node by now, and it exports its data only once it knows that itself. */
+    if (is_new && node->driver != NULL && !is_member(node) &&
+        !service_has_standing(&node->env.readiness, STANDING_EXCLUDED)) {
+        driver_doubt_membership(node->driver);
     }
     features_members(&node->env, node->members, is_new);
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "http/samples.h"
+#include "replica/voters.h"
 #include "state/degraded.h"
 #include "state/moment.h"
 
@@ -27,6 +28,19 @@ static void read_quorum(const struct http_node *node, struct status *why) {
     (void)service_kv_lock(node->shared->kv);
     (void)replica_can_agree(node->shared->replica, why);
     service_kv_unlock(node->shared->kv, false);
+}
+
+/* Like read_quorum, but a voter whose last pull has failed is missing at once, as for state/degraded.h. */
+static void read_working_quorum(const struct http_node *node, struct status *why) {
+    struct voters_health health;
+    read_quorum(node, why);
+    (void)service_kv_lock(node->shared->kv);
+    replica_health(node->shared->replica, &health);
+    service_kv_unlock(node->shared->kv, false);
+    if (why->code == STATUS_OK && !health.can_write) {
+        status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters are available",
+                   health.working_count, health.count);
+    }
 }
 
 static void read_stats(const struct http_node *node, struct replica_stats *out, bool *in_service) {
@@ -86,10 +100,12 @@ static enum replica_agreement read_agreement(const struct http_node *node,
     return agreement;
 }
 
-static json_t *conditional_object(const struct http_node *node, const struct status *no_quorum) {
+static json_t *conditional_object(const struct http_node *node) {
     struct consensus_stats stats;
+    struct status no_quorum;
+    read_working_quorum(node, &no_quorum);
     const char *reason = replica_agreement_reason(read_agreement(node, &stats));
-    reason = reason == NULL && no_quorum->code != STATUS_OK ? no_quorum->text : reason;
+    reason = reason == NULL && no_quorum.code != STATUS_OK ? no_quorum.text : reason;
     return json_pack("{s:b,s:s?}", "available", reason == NULL, "reason", reason);
 }
 
@@ -117,8 +133,8 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
                      "in_service", (int)in_service, "seats", (json_int_t)stats.voter_count,
                      "no_quorum", no_quorum.text, "reachable", (json_int_t)stats.reachable_count,
                      "durability_resets", (json_int_t)stats.durability_reset_count, "resets",
-                     (json_int_t)stats.reset_count, "conditional_writes",
-                     conditional_object(node, &no_quorum), "members", members);
+                     (json_int_t)stats.reset_count, "conditional_writes", conditional_object(node),
+                     "members", members);
 }
 
 /* ---- /metrics ---- */
@@ -227,7 +243,7 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
     struct store_stats store;
     bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
     struct status no_quorum = { 0 };
-    read_quorum(node, &no_quorum);
+    read_working_quorum(node, &no_quorum);
     service_kv_stats(node->shared->kv, &store);
     const uint64_t *counts = stats.outcome_counts;
     WRITE_PAIRS(body, "conditional_operations_total",

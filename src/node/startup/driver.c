@@ -40,6 +40,7 @@ struct driver {
     pthread_mutex_t mutex; /* Guards the fields below. Never held during a task or a step. */
     pthread_cond_t changed;
     bool is_stopping;
+    bool doubts_membership;
     struct bootstrap_action queue[BOOTSTRAP_TASK_COUNT]; /* Oldest first; at most one per task. */
     size_t queue_count;
     bool has_result; /* The working thread waits until the result is consumed. */
@@ -216,6 +217,8 @@ static void locked_step(struct driver *driver) {
     if (has_result) {
         event = driver->result;
     }
+    event.doubts_membership = driver->doubts_membership;
+    driver->doubts_membership = false;
     (void)pthread_mutex_unlock(&driver->mutex);
     step(driver, &event);
     (void)pthread_mutex_lock(&driver->mutex);
@@ -230,7 +233,7 @@ static void *step_main(void *arg) {
     uint64_t tick_at_ms = 0;
     (void)pthread_mutex_lock(&driver->mutex);
     while (!driver->is_stopping) {
-        if (driver->has_result || clock_mono_ms() >= tick_at_ms) {
+        if (driver->has_result || driver->doubts_membership || clock_mono_ms() >= tick_at_ms) {
             locked_step(driver);
             tick_at_ms = bootstrap_next_at_ms(&driver->bootstrap);
         } else {
@@ -239,6 +242,13 @@ static void *step_main(void *arg) {
     }
     (void)pthread_mutex_unlock(&driver->mutex);
     return NULL;
+}
+
+void driver_doubt_membership(struct driver *driver) {
+    (void)pthread_mutex_lock(&driver->mutex);
+    driver->doubts_membership = true;
+    (void)pthread_cond_broadcast(&driver->changed);
+    (void)pthread_mutex_unlock(&driver->mutex);
 }
 
 /* ---- Lifecycle ---- */

@@ -45,6 +45,8 @@ struct driver_cfg {
 /* Creates a driver that the caller owns, and starts its threads. On error *out is NULL and *why
  * has a message. BAD_CONFIG, NOMEM. */
 RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status *why);
+/* Makes the driver read the node's registry entry now, instead of at its next tick. Any thread. */
+void driver_doubt_membership(struct driver *driver);
 /* Cancels the running task, which takes up to about a second. Then joins the threads, frees
  * *driver and sets it to NULL. Accepts NULL. */
 void driver_close(struct driver **driver);

@@ -48,6 +48,19 @@ static void check_majority(const struct service_shared *shared, const struct wal
         health.lifeless, wallet_format(registry, address));
 }
 
+static void check_restore(const struct service_shared *shared, struct service_degradation *out) {
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    (void)service_kv_lock(shared->kv);
+    out->applies = replica_is_held(shared->replica, hold) && !replica_hold_is_takeover(hold);
+    service_kv_unlock(shared->kv, false);
+    if (out->applies) {
+        SAY(out->detail, "The node has the master secret, but not the data.");
+        SAY(out->fails,
+            "Reads, writes, and every use of named keys and secrets fail. Derivations work.");
+        SAY(out->action, "Run novakmsctl recover. See docs/operators/recovery.md.");
+    }
+}
+
 static void check_chain(struct service_status *status, uint64_t now_ms,
                         struct service_degradation *out) {
     struct service_chain_view view;
@@ -77,12 +90,15 @@ void service_degraded_read(const struct service_shared *shared, struct service_s
     const struct service_status_cfg *cfg = service_status_cfg(status);
     struct service_degradation *majority = &out->at[DEGRADED_MAJORITY_LOST];
     struct service_degradation *chain = &out->at[DEGRADED_CHAIN_STALE];
+    struct service_degradation *restore = &out->at[DEGRADED_AWAITING_RESTORE];
     struct status why;
+    *restore = (struct service_degradation){ .cause = "awaiting_restore" };
     *majority = (struct service_degradation){ .cause = "majority_lost" };
     *chain = (struct service_degradation){ .cause = "chain_stale" };
     if (service_readiness_reason(cfg->readiness, &why)) {
         check_majority(shared, &cfg->app_registry, majority);
         check_chain(status, now_ms, chain);
+        check_restore(shared, restore);
     }
-    out->is_any = majority->applies || chain->applies;
+    out->is_any = majority->applies || chain->applies || restore->applies;
 }

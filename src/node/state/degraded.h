@@ -7,12 +7,17 @@
 #include "state/shared.h"
 #include "state/status.h"
 
-enum degraded_cause { DEGRADED_MAJORITY_LOST, DEGRADED_CHAIN_STALE, DEGRADED_CAUSE_COUNT };
+enum degraded_cause {
+    DEGRADED_MAJORITY_LOST,
+    DEGRADED_CHAIN_STALE,
+    DEGRADED_AWAITING_RESTORE,
+    DEGRADED_CAUSE_COUNT
+};
 
 /* The fields of Degradation in node.proto, in printable ASCII. Only `cause` is set unless it applies. */
 struct service_degradation {
     bool applies;
-    char cause[16];
+    char cause[24];
     char detail[STATUS_TEXT_BYTES + 64];
     char fails[256];
     char action[896];

@@ -93,3 +93,7 @@ RC service_history_undated_loss(const struct service_own *own, uint64_t *unix_ms
     *unix_ms = rc.err == E_OK ? store_stamp_unix_ms(&value.stamp) : 0;
     return rc.err == E_NOMEM ? rc : OK;
 }
+
+uint64_t service_history_loss_unix_ms(const struct service_own *own) {
+    return service_own_written_unix_ms(own, SPAN_LIT(LOSS_KEY));
+}

@@ -25,3 +25,5 @@ bool service_history_has_loss(const struct service_shared *shared, uint64_t now_
 /* Sets *unix_ms to the end of the last loss if 0.2.0 ended it, which recorded no gap (state/audit_gaps.h), or else
  * to 0. NOMEM. */
 RC service_history_undated_loss(const struct service_own *own, uint64_t *unix_ms);
+/* Returns the end of the last loss of data, or 0. */
+uint64_t service_history_loss_unix_ms(const struct service_own *own);

@@ -99,3 +99,17 @@ RC service_own_get(const struct service_own *own, struct span key, struct arena 
     xaes_key_close(&data_key);
     return rc;
 }
+
+uint64_t service_own_written_unix_ms(const struct service_own *own, struct span key) {
+    enum { ARENA_BYTES = 16384 };
+    const struct service_kv_query query = { .app_id = AUTH_APP_ID_CLUSTER,
+                                            .key = key,
+                                            .now_unix_ms = own->now_unix_ms,
+                                            .ciphertext_bytes_max =
+                                                SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX };
+    struct service_kv_value value;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, ARENA_BYTES);
+    const struct rc rc = service_kv_get(own->shared->kv, &query, &arena, &value);
+    return rc.err == E_OK ? store_stamp_unix_ms(&value.stamp) : 0;
+}

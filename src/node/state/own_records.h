@@ -43,3 +43,5 @@ RC service_own_key(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_B
 /* Like service_own_get, for a record of any namespace whose data key the caller has. */
 RC service_own_read(struct service_kv *kv, const struct service_seal *seal, uint64_t now_unix_ms,
                     struct arena *arena, struct span *value);
+/* Returns the time at which a record was written, or 0 if it cannot be read. */
+uint64_t service_own_written_unix_ms(const struct service_own *own, struct span key);

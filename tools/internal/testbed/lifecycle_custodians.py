@@ -47,9 +47,9 @@ def fetch(site: Site, number: int, expect: Collection[int] = (DONE,)) -> Result:
     return run(site, number, FETCH, False, expect=expect)
 
 
-def fetch_all(site: Site, printed: Sequence[str] = ()) -> None:
+def fetch_all(site: Site) -> None:
     site.shares[site.model.generation] = {
-        number: site.net.dir / run(site, number, printed or FETCH, bool(printed))["share"]
+        number: site.net.dir / fetch(site, number)["share"]
         for number in site.version.custodians}
     site.first_shares = site.first_shares or site.shares[0]
 

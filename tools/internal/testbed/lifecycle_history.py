@@ -102,6 +102,6 @@ def take_step(site: Site, action: Action) -> None:
     if action.weight == 0:
         site.await_voters()
         eventually(lambda: observe.check_state(site, site.nodes[-1], None))
-        upkeep.settle(site)
+    upkeep.settle(site)
     observe.check_nodes(site)
     observe.check_audit(site, site.rng.choice(site.nodes))

@@ -12,7 +12,7 @@ from devnet_demo import note
 from devnet_ways import Node
 from lifecycle_load import Load
 from lifecycle_model import Backup
-from lifecycle_observe import check_derived, check_nodes, check_state
+from lifecycle_observe import check_claims, check_derived, check_nodes, check_state
 from lifecycle_site import UNAVAILABLE, Site, eventually, is_0_2_0
 from lifecycle_upgrade import enroll, retire, revoke
 
@@ -40,6 +40,7 @@ def lose_majority(site: Site) -> None:
     app.as_app(site, "get", "lock", "--consistent", *BRIEFLY, expect=(UNAVAILABLE,))
     eventually(lambda: check_state(site, survivor, "the majority is lost"))
     eventually(lambda: check_derived(site, survivor))
+    eventually(lambda: check_claims(site, survivor))
     problem = doctor.expect(site, "majority-lost", [survivor])
     backup.save(site, problem)
     procedure = problem.command("recover")
@@ -75,12 +76,14 @@ def recover(site: Site, procedure: list[str], backups: list[Backup],
 
     custodians.await_collector(site)
     step = diagnose("awaiting-shares")
+    eventually(lambda: check_claims(site, site.nodes[0]))
     if tries_old_shares and site.model.generation > 0:
         give_old_shares(site, step)
         step = diagnose("generation-missing")
     custodians.give_threshold(site, step.command("recovery give"))
     site.await_health(None)
     eventually(lambda: check_derived(site, site.nodes[0]))
+    eventually(lambda: check_claims(site, site.nodes[0]))
     refused = app.as_app(site, "get", "lock", *BRIEFLY, expect=(UNAVAILABLE,))
     note("data is not served: " + refused["error"]["message"])
     backup.restore(site, diagnose("awaiting-restore"), backups)

@@ -25,7 +25,7 @@ RULES = {
     "approval": "a withdrawn or void approval never counts again",
     "forgery": "no file, ciphertext, generation or voter set of the attacker is accepted",
     "exit": "exit statuses and results of commands are true",
-    "state": "a node says 'degraded' exactly without a majority, or shortly before it loses the chain",
+    "state": "/status agrees with the calls; 'degraded' means no majority, no data or a stale chain",
     "audit": "the audit log has every change, and is not called complete after it has lost one",
     "doctor": "doctor names each fault and its remedy, and finds no problem in a healthy cluster",
     "service": "the manual's commands lead back to service, and planned changes fail no call",

@@ -122,9 +122,32 @@ def list_approvers(site: Site, node: Node) -> set[int]:
             if "0x" + found.measurement.hex() == other_measurement() for custodian in found.custodians}
 
 
+def check_claims(site: Site, node: Node) -> None:
+    """Compares what /status says with three calls. A read of an absent key has worked."""
+    def works(method: str, **request: object) -> bool:
+        try:
+            call(site, node, method, **request)
+        except Violation as refusal:
+            return f"status {harness.NOT_FOUND}:" in str(refusal)
+        return True
+
+    if is_0_2_0(site.version.build):
+        return
+    page = site.page(node)
+    serves, causes = page["status"] == "healthy", {entry["cause"] for entry in page.get("degraded", ())}
+    claimed = (serves, serves and "awaiting_restore" not in causes,
+               serves and page["cluster"]["conditional_writes"]["available"])
+    found = works("Derive", path=b"probe"), works("List", limit=1), works("GetLatest", key=b"lock")
+    is_consistent = not (claimed[2] and causes & {"majority_lost", "awaiting_restore"})
+    site.model.require("state", claimed == found and is_consistent,
+                       f"/status of {node['name']} claims {claimed} with {causes}, but a derivation, "
+                       f"a plain read and a linearizable read give {found}")
+
+
 def check_node(site: Site, node: Node) -> None:
     ask = functools.partial(call, site, node)
     check_derived(site, node)
+    check_claims(site, node)
     site.model.see_data(
         read_values(site, node),
         {secret.name: ask("KeyService/GetSecret", name=secret.name).value.decode()

@@ -46,9 +46,11 @@ def retire(site: Site, procedure: list[str], nodes: list[Node]) -> doctor.Findin
 
 def revoke(site: Site, step: doctor.Finding, was_accepted: bool = True) -> None:
     step.send()
-    custodians.fetch_all(site, step.command("recovery fetch"))
+    step.command("custodian sync")
+    custodians.fetch_all(site)
     if was_accepted:
-        site.ctl(*step.command("anchor remove"), is_advised=True)
+        number = int(step.said["transactions"][0]["data"][-64:], 16)
+        custodians.anchor(site, "remove", dataclasses.replace(site.version, number=number))
 
 
 def upgrade(site: Site, **changes: Any) -> None:
@@ -89,3 +91,4 @@ def change_custodians(site: Site) -> None:
     leaver = site.rng.choice(listed)
     upgrade(site, custodians=(*(number for number in listed if number != leaver), max(listed) + 1))
     custodians.check_leavers(site)
+    doctor.expect(site, "rotation-due")

@@ -16,7 +16,8 @@ def fix(site: Site, finding: doctor.Finding) -> None:
     """The model does not list these backups, so that no seeded choice depends on their timing."""
     note(f"{finding.id} is fixed as printed")
     if finding.id in SHARES:
-        custodians.fetch_all(site, finding.command("recovery fetch"))
+        finding.command("custodian sync")  # These custodians share one anchor, so they only fetch.
+        custodians.fetch_all(site)
     else:
         site.ctl(*finding.command("backup"), is_advised=True)
 
@@ -24,8 +25,8 @@ def fix(site: Site, finding: doctor.Finding) -> None:
 def settle(site: Site, chores: Collection[str] = (), procedure: Sequence[str] = (),
            goals: Collection[str] = ()) -> list[doctor.Finding]:
     """Waits until doctor reports no problem, or the procedure's step is one of the goals. Each chore is
-    done at most once. A backup can grow old at any time."""
-    left = {*chores, "backup-old"}
+    done at most once. A backup can grow old at any time, and a rotation may stay due."""
+    left = {*chores, "backup-old", "backup-due"}
 
     def attempt() -> list[doctor.Finding]:
         found = doctor.look(site, procedure)
@@ -33,7 +34,7 @@ def settle(site: Site, chores: Collection[str] = (), procedure: Sequence[str] = 
             if finding.id in left:
                 fix(site, finding)
                 left.remove(finding.id)
-        others = [finding.said for finding in found if finding.id not in goals]
+        others = [finding.said for finding in found if finding.id not in (*goals, "rotation-due")]
         site.model.require("doctor", not others, f"the cluster is healthy, but the report is {others}")
         return found
     return eventually(attempt)

@@ -20,4 +20,5 @@ extern const struct ctl_group ctl_rotate_group;
 extern const struct ctl_group ctl_audit_group;
 extern const struct ctl_group ctl_anchor_group;
 extern const struct ctl_group ctl_approve_group;
+extern const struct ctl_group ctl_custodian_group;
 extern const struct ctl_group ctl_recovery_group;

@@ -13,6 +13,7 @@
 #include "novakmsctl/commands/audit/options.h"
 #include "novakmsctl/commands/backup/options.h"
 #include "novakmsctl/commands/cluster/options.h"
+#include "novakmsctl/commands/custodian/options.h"
 #include "novakmsctl/commands/doctor/options.h"
 #include "novakmsctl/commands/identity/options.h"
 #include "novakmsctl/commands/keys/options.h"
@@ -96,6 +97,7 @@ struct ctl_options {
     struct ctl_audit_options audit;
     struct ctl_backup_options backup;
     struct ctl_contract_options contracts;
+    struct ctl_custodian_options custodian;
     struct ctl_doctor_options doctor;
     struct ctl_identity_options identity;
     struct ctl_keys_options keys;

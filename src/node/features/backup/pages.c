@@ -22,7 +22,12 @@ static uint64_t age_ms(const struct service_last_backup *last, uint64_t now_unix
 
 void http_write_backup(const struct feature_report *report, struct http_text *body) {
     const struct service_last_backup last = http_last_backup(report->shared, report->now);
+    const struct service_own own = { report->shared, report->now->master_hash,
+                                     report->now->unix_ms };
     const struct http_sample samples[] = {
+        { "backup_predates_restore", "gauge",
+          "Whether the cluster has been restored since its last complete backup.",
+          service_last_backup_predates_restore(&own) },
         { "backup_timestamp_seconds", "gauge",
           "Unix time of the cluster's last complete backup; 0 if there has been none.",
           last.unix_ms / 1000 },

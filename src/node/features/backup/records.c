@@ -2,6 +2,8 @@
 /* The cluster's record of its last complete backup (records.h). */
 #include "features/backup/records.h"
 
+#include "state/history.h"
+
 #define LAST_KEY "backup/last"
 #define ARENA_BYTES_MAX 16384
 
@@ -32,4 +34,9 @@ RC service_last_backup_note(const struct service_own *own, const struct service_
     TRY(write_u64(&w, last->unix_ms));
     TRY(write_u64(&w, last->permission_until_unix_s));
     return service_own_put(own, SPAN_LIT(LAST_KEY), writer_span(&w));
+}
+
+bool service_last_backup_predates_restore(const struct service_own *own) {
+    const uint64_t noted_unix_ms = service_own_written_unix_ms(own, SPAN_LIT(LAST_KEY));
+    return noted_unix_ms != 0 && noted_unix_ms < service_history_loss_unix_ms(own);
 }

@@ -13,3 +13,5 @@ struct service_last_backup {
 struct service_last_backup service_last_backup_read(const struct service_own *own);
 /* Records a backup, unless a later one is recorded. Returns the errors of service_own_put. */
 RC service_last_backup_note(const struct service_own *own, const struct service_last_backup *last);
+/* Returns true if the record of the last backup is from before a loss of data, and came back with a restore. */
+bool service_last_backup_predates_restore(const struct service_own *own);

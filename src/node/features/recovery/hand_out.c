@@ -255,14 +255,18 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proven *p
                                  .root = proof->root,
                                  .generation = proof->generation,
                                  .hash = proof->hash };
-    if ((marks_read(&marks) >> (proof->number - 1) & 1U) != 0) {
-        return true;
+    const bool is_new = (marks_read(&marks) >> (proof->number - 1) & 1U) == 0;
+    struct rc rc = is_new ? marks_set(&marks, proof->number) : OK;
+    if (rc.err == E_OK && proof->ready_version != 0) {
+        rc = marks_set_ready(&marks, proof->number, proof->ready_version);
     }
-    struct rc rc = marks_set(&marks, proof->number);
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAVAILABLE, "the node could not record the confirmation: %s",
                    err_text(rc.err));
         return false;
+    }
+    if (!is_new) {
+        return true;
     }
     audit_note(recovery->cfg.shared->audit, AUDIT_SHARE_CONFIRMED, NULL,
                "custodian=%" PRIu32 " generation=%" PRIu32, proof->number, marks.generation);

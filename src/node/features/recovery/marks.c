@@ -12,6 +12,8 @@
 
 #define KEY_BYTES (48 + HEX_TEXT_BYTES(SHA256_BYTES) + AGE_RECIPIENT_TEXT_BYTES)
 #define ARENA_BYTES_MAX ((size_t)64 * 1024)
+/* The marks that are searched for a former custodian: many changes of the list without a rotation. */
+#define SEARCHED_COUNT_MAX 128
 
 /* Writes the name of a list of custodians: a hash of the threshold and the recipients in order. */
 static RC name_list(const struct custodians *custodians,
@@ -28,16 +30,20 @@ static RC name_list(const struct custodians *custodians,
     return OK;
 }
 
+/* Writes what the keys of a generation's marks begin with, and returns its length. */
+static size_t write_prefix(const struct marks *marks, char key[static KEY_BYTES]) {
+    if (marks->generation == 0) {
+        return (size_t)snprintf(key, KEY_BYTES, "recovery/share/");
+    }
+    return (size_t)snprintf(key, KEY_BYTES, "recovery/generation/%" PRIu32 "/", marks->generation);
+}
+
 static void write_key(const struct marks *marks, const char *list, uint32_t idx,
                       char key[static KEY_BYTES]) {
     char recipient[AGE_RECIPIENT_TEXT_BYTES];
     age_recipient_write(&marks->custodians->at[idx].recipient, recipient);
-    if (marks->generation == 0) {
-        (void)snprintf(key, KEY_BYTES, "recovery/share/%s/%s", list, recipient);
-    } else {
-        (void)snprintf(key, KEY_BYTES, "recovery/generation/%" PRIu32 "/%s/%s", marks->generation,
-                       list, recipient);
-    }
+    const size_t len = write_prefix(marks, key);
+    (void)snprintf(key + len, KEY_BYTES - len, "%s/%s", list, recipient);
 }
 
 /* The store belongs to one generation 0. The mark of a later generation has the secret's hash as its value. */
@@ -76,4 +82,76 @@ RC marks_set(const struct marks *marks, uint32_t number) {
     const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
     const struct span hash = { marks->hash, KEYS_HASH_BYTES };
     return service_own_put(&own, span_str(key), marks->generation == 0 ? SPAN_LIT("1") : hash);
+}
+
+/* A key ends with its custodian's recipient. */
+static bool is_listed(const struct custodians *custodians, struct span key) {
+    for (uint32_t i = 0; i < custodians->count; i++) {
+        char recipient[AGE_RECIPIENT_TEXT_BYTES];
+        age_recipient_write(&custodians->at[i].recipient, recipient);
+        const size_t len = strlen(recipient);
+        if (key.len >= len &&
+            span_equal((struct span){ key.ptr + key.len - len, len }, span_str(recipient))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool marks_have_former(const struct marks *marks) {
+    char prefix[KEY_BYTES];
+    (void)write_prefix(marks, prefix);
+    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                            .prefix = span_str(prefix),
+                                            .now_unix_ms = marks->now_unix_ms,
+                                            .limit = SEARCHED_COUNT_MAX };
+    struct service_kv_page page = { 0 };
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, 2 * ARENA_BYTES_MAX);
+    const bool is_read = service_kv_list(marks->shared->kv, &range, &arena, &page).err == E_OK;
+    for (uint32_t i = 0; is_read && i < page.count; i++) {
+        const struct span key = { page.entries[i].key, page.entries[i].key_len };
+        if (!is_listed(marks->custodians, key) && is_marked(marks, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct span ready_key(const struct marks *marks, uint32_t idx, char key[static KEY_BYTES]) {
+    char recipient[AGE_RECIPIENT_TEXT_BYTES];
+    age_recipient_write(&marks->custodians->at[idx].recipient, recipient);
+    (void)snprintf(key, KEY_BYTES, "recovery/ready/%s", recipient);
+    return span_str(key);
+}
+
+static uint64_t read_ready(const struct marks *marks, uint32_t idx) {
+    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    char key[KEY_BYTES];
+    struct span value = SPAN_EMPTY;
+    uint64_t version_id = 0;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, ARENA_BYTES_MAX);
+    const bool is_read =
+        service_own_get(&own, ready_key(marks, idx, key), &arena, &value).err == E_OK &&
+        read_u64(&(struct reader){ value.ptr, value.len }, &version_id).err == E_OK;
+    return is_read ? version_id : 0;
+}
+
+void marks_read_ready(const struct marks *marks, uint64_t versions[static CUSTODIAN_COUNT_MAX]) {
+    for (uint32_t i = 0; i < marks->custodians->count; i++) {
+        versions[i] = read_ready(marks, i);
+    }
+}
+
+RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id) {
+    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    char key[KEY_BYTES];
+    uint8_t value[8];
+    struct writer w = { value, 0, sizeof(value) };
+    if (read_ready(marks, number - 1) == version_id) {
+        return OK;
+    }
+    TRY(write_u64(&w, version_id));
+    return service_own_put(&own, ready_key(marks, number - 1, key), writer_span(&w));
 }

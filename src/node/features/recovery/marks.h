@@ -22,3 +22,10 @@ uint32_t marks_read(const struct marks *marks);
 /* Marks custodian `number` (from 1). This replaces their mark of another secret with the same generation
  * number. Returns the errors of service_own_put. */
 RC marks_set(const struct marks *marks, uint32_t number);
+/* Returns true if somebody who is not on the list has a mark of this secret, from another list. */
+bool marks_have_former(const struct marks *marks);
+
+/* Writes the enrolled version for which each custodian has last reported that they are ready, or 0. */
+void marks_read_ready(const struct marks *marks, uint64_t versions[static CUSTODIAN_COUNT_MAX]);
+/* Records that version for custodian `number` (from 1). Returns the errors of service_own_put. */
+RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id);

@@ -285,6 +285,8 @@ static void view_marks(const struct recovery *r, uint64_t now_ms, struct recover
                            .generation = now->newest,
                            .hash = now->newest_hash };
     out->fetched = marks_read(&marks);
+    out->has_former_custodian = marks_have_former(&marks);
+    marks_read_ready(&marks, out->ready_versions);
     marks.generation = now->pending;
     marks.hash = now->pending_hash;
     out->fetched_pending = now->pending == 0 ? 0 : marks_read(&marks);
@@ -308,6 +310,7 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
     if (r->is_waiting) {
         memcpy(out->hash, r->wanted, sizeof(out->hash));
         out->is_waiting = true;
+        out->is_recovered = r->is_joined;
         out->collector = r->collector;
         out->collected = r->is_collector ? recovery_progress(r).count : r->collected;
         out->collected_from = r->is_collector ? r->submitted & ~r->wrong : r->collected_from;

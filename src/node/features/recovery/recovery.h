@@ -106,6 +106,9 @@ struct recovery_view {
     uint32_t fetched_pending; /* The same for the pending generation. */
     uint32_t given;           /* Bit i: custodian i + 1 has submitted a share to this node. */
     uint32_t wrong;           /* Bit i: that share does not fit, or was refused. */
+    uint64_t ready_versions[CUSTODIAN_COUNT_MAX]; /* These three as in recovery.proto. */
+    bool has_former_custodian;
+    bool is_recovered;
     bool is_waiting;
     struct wallet collector; /* Valid if is_waiting. */
     uint32_t collected;      /* Shares that the collector has. */
@@ -167,6 +170,7 @@ struct recovery_proven {
     uint32_t generation;
     uint8_t root[KEYS_HASH_BYTES];
     uint8_t hash[KEYS_HASH_BYTES]; /* Of that generation. */
+    uint64_t ready_version;        /* As in ConfirmShareRequest; the caller sets it. */
     uint64_t now_ms;
 };
 /* Verifies that proof->nonce is the SHA-256 of the challenge's nonce followed by the share. */

@@ -51,6 +51,7 @@ static void list_custodians(const struct recovery_view *view, struct listing *ou
         message->has_fetched_pending = (view->fetched_pending >> i & 1U) != 0;
         message->has_given = (view->given >> i & 1U) != 0;
         message->was_wrong = (view->wrong >> i & 1U) != 0;
+        message->ready_version = view->ready_versions[i];
         out->list[i] = message;
     }
 }
@@ -105,6 +106,9 @@ void recovery_serve_status(const struct method_call *m, const Novakms__V1__GetRe
     out.can_hand_over = view.can_hand_over;
     const struct service_shared *shared = recovery_of(m->env)->cfg.shared;
     out.is_stranded = service_is_stranded(shared->readiness);
+    out.reports_readiness = true;
+    out.has_former_custodian = view.has_former_custodian;
+    out.is_recovered = view.is_recovered;
     out.is_waiting = view.is_waiting;
     if (view.is_waiting) {
         out.collector = (ProtobufCBinaryData){ WALLET_BYTES, view.collector.bytes };
@@ -189,8 +193,9 @@ void recovery_serve_confirm(const struct method_call *m, const Novakms__V1__Conf
     struct recovery *recovery = recovery_of(m->env);
     struct rpc_call *call = m->rpc;
     struct status why;
-    (void)in;
-    if (!recovery_confirm(recovery, m->state, &why)) {
+    struct recovery_proven *proven = m->state;
+    proven->ready_version = in->ready_version;
+    if (!recovery_confirm(recovery, proven, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }

@@ -133,6 +133,15 @@ CHANGE(forged, survey.at[3].verdicts[TOPIC_ATTESTATION_FAILED] = CTL_FAILS)
 CHANGE(disowned, n->traits |= IS_TRUSTED)
 CHANGE(disowned_voters, disowned(n); n->voter_count = 4; n->reaches.has[0] = n->reaches.has[1] = true)
 CHANGE(disowned_third, disowned(n); three_voters(n); n->reachable_count = 2)
+CHANGE(ready, n->ready_count = 2)
+CHANGE(ready_rotating, ready(n); rotating(n))
+CHANGE(outdated, n->outdated[0] = 'A'; n->unsynced[0] = 'B')
+CHANGE(departed, n->verdicts[TOPIC_ROTATION_DUE] = CTL_FAILS)
+CHANGE(restored, n->verdicts[TOPIC_BACKUP_DUE] = CTL_FAILS)
+CHANGE(no_hash, survey.is_hash_unset = true)
+CHANGE(recovered, misfit(n); n->traits |= n->id == 2 ? HAS_RECOVERED : 0U)
+CHANGE(unknown_version, revoking(n); survey.unknown_version_id = 9)
+CHANGE(dropped, n->voter_count = 4)
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -167,6 +176,32 @@ static struct row {
     { DOCTOR, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
     { DOCTOR, "E", "1W 1W 1W 1W", three_voters, "voters-unsettled" },
     { DOCTOR, "E", "1W 1W 1W 1W", forged, "attestation-failed" },
+
+    /* What is owed. */
+    { DOCTOR, "E", "1W 1W 1W", outdated, "custodian-not-ready custodian-not-synced" },
+    { DOCTOR, "E", "1W 1W 1W", departed, "rotation-due" },
+    { DOCTOR, "E", "1W 1W 1W", restored, "backup-due" },
+    { DOCTOR, "E", "1J", no_hash, "not-started" },
+    { DOCTOR, "E", "1", no_hash, "not-started" },
+    { DOCTOR, "E", "1Jk", no_hash, "no-node-serves" },
+    { RECOVER, "E", "1g 1C 1C 1C", recovered, "awaiting-shares" },
+    /* A lost majority, without the app's owner. */
+    { RECOVER, "E", "1Wm 1g 1g", ready, "majority-lost backup --give-up stop:2 stop:3" },
+    { RECOVER, "E", "1Wmu 1g 1g", ready, "save backup" },
+    { RECOVER, "E", "1Wmus 1g 1g", ready, "restart custodian backup --gone" },
+    { RECOVER, "E", "1Wmus 1g 1g", NULL, "refused" },
+    { RECOVER, "E", "1Wmus 1g 1g", ready_rotating, "refused" },
+    { RECOVER, "D", "1Wmus 1g 1g", ready, "refused" },
+    { RECOVER, "E", "1Wmus 1g 1", ready, "refused" },
+    { RECOVER, "E", "1Wmus 1Wm 1g 1g 1g", ready, "refused" },
+    /* Two batches. */
+    { TO_2, "EE", "1l 1l 1W 2W 2W 2W", dropped, "stop stop:1 stop:2 stop:3" },
+    { TO_2, "EE", "1l 1l 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },
+    { TO_2, "EE", "2g 2W 2W 2W", revoking, "revoke custodian revoke:1 stop:1" },
+    { TO_2, "RE", "2g 2W 2W 2W", revoking, "instance-unreachable stop:1" },
+    { TO_2, "EE", "2g 2W 2W", revoking, "instance-unreachable stop:1" },
+    { TO_1, "EE", "1W 1W 1W", unknown_version, "refused" },
+    { TO_2, "EE", "2W 2W 2W", unwanted, "refused" },
 
     /* Silence is not death. */
     { RECOVER, "E", "1W 1W 1", NULL, "instance-unreachable --gone" },
@@ -227,7 +262,7 @@ static struct row {
     { TO_2, "E", "1W 1W 1W", NULL, "enroll" },
     { TO_2, "EE", "1W 1W 1W", old_backup, "backup-old backup" },
     { TO_2, "EE", "1W 1W 1W", accepted, "deploy anchor" },
-    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate rotate" },
+    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending custodian rotate rotate" },
     { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve" },
     { TO_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { TO_2, "EE", "1W 1W 1W 2W", NULL, "deploy" },
@@ -246,21 +281,21 @@ static struct row {
     { TO_2, "EE", SIX, third_slow, "stop stop:3" },
     { TO_2, "EE", "1W 1W 2W 2W 2W", third_slow, "wait" },
     { FIX_2, "EE", "2W 2W 2W", slow, "wait" },
-    { FIX_2, "EE", "2W 2W 2W", third_slow, "revoke anchor recovery anchor revoke:1" },
+    { FIX_2, "EE", "2W 2W 2W", third_slow, "revoke custodian revoke:1" },
     { RECOVER, "E", "1W 1W 1W 1Ju", third_slow, "stop stop:4" },
     { TO_2, "EE", SIX, lagging, "wait" },
     { TO_2, "EE", SIX, former, "former-secret status" },
     { TO_2, "EE", SIX, forged, "attestation-failed verify" },
-    { TO_2, "EE", SIX, one_share, "too-few-shares recovery" },
+    { TO_2, "EE", SIX, one_share, "too-few-shares custodian" },
     { TO_2, "EE", "1W 2W 2W 2W", behind, "wait" },
     { TO_2, "EE", "1lh 1Wl 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },
     { TO_2, "EE", "1lh 1Wl 1W 2W 2W 2", NULL, "instance-unreachable --gone" },
     { TO_2, "EE", "1 2W 2W 2W", NULL, "instance-unreachable --gone" },
     { TO_2, "EE", "1O 2W 2W 2W", NULL, "wait" },
     { TO_2, "EE", "1S 2W 2W 2W", NULL, "wait backup --give-up" },
-    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor anchor recovery --revoke" },
-    { TO_2, "EE", "2W 2W 2W", same_code, "revoke anchor recovery revoke:1" },
-    { TO_2, "EEE", "2W 2W 2W", revoking, "revoke anchor recovery anchor revoke:1" },
+    { TO_2, "EE", "2W 2W 2W", NULL, "done doctor custodian --revoke" },
+    { FIX_2, "EE", "1W 1W 1W 2W", same_code, "deprecate anchor deprecate:1" },
+    { TO_2, "EEE", "2W 2W 2W", revoking, "revoke custodian revoke:1" },
     { TO_2, "RE", "2W 2W 2W", NULL, "done doctor" },
     /* What is not verified is not done. */
     { DOCTOR, "E", "1W 1W 1W", no_contract, "contract-mismatch" },
@@ -282,8 +317,8 @@ static struct row {
     /* A rollback. */
     { TO_1, "EE", "1W 1W 1W 2J 2W", NULL, "stop stop:4 stop:5" },
     { TO_1, "EE", "1W 1W 1W", revoking, "done doctor --revoke-newer" },
-    { TO_1, "ED", "1W 1W 1W", revoking, "revoke anchor recovery anchor revoke:2" },
-    { TO_1, "EE", "1W 1W 1W", unwanted, "revoke anchor recovery anchor revoke:2" },
+    { TO_1, "ED", "1W 1W 1W", revoking, "revoke custodian revoke:2" },
+    { TO_1, "EE", "1W 1W 1W", unwanted, "revoke custodian revoke:2" },
     { TO_1, "RE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "2W 2W 2W", NULL, "refused" },
     { TO_1, "DE", "1W 1W 1W", NULL, "refused" },
@@ -292,7 +327,7 @@ static struct row {
     { FIX_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { FIX_2, "EERE", "1W 1W 1W 2W", NULL, "deprecate anchor anchor deprecate:1" },
     { FIX_2, "DE", "1W 2W 2W 2W", NULL, "stop stop:1" },
-    { FIX_2, "DE", "2W 2W 2W", NULL, "revoke anchor recovery anchor revoke:1" },
+    { FIX_2, "DE", "2W 2W 2W", NULL, "revoke custodian revoke:1" },
     { FIX_2, "RE", "2W 2W 2W", NULL, "done rotate" },
 };
 /* clang-format on */
@@ -370,6 +405,16 @@ static void test_a_new_cluster_needs_all_evidence(void **state) {
         assert_int_equal(report.at[0].topic,
                          missing == 0 ? TOPIC_UNCHECKED_PEOPLE : TOPIC_SECRET_ORIGIN);
     }
+}
+
+static void test_starting_instances_are_not_deployed_again(void **state) {
+    (void)state;
+    build("E", "1g 1C 1J");
+    ctl_plan_recovery(&survey, &report);
+    assert_non_null(strstr(report.at[0].action, "deploy 1 instance "));
+    build("E", "1g 1C 1J 1J");
+    ctl_plan_recovery(&survey, &report);
+    assert_null(strstr(report.at[0].action, "deploy"));
 }
 
 static void test_a_version_that_may_run_is_not_withdrawn(void **state) {
@@ -499,7 +544,8 @@ static void test_the_last_copy_of_a_generation_is_not_given_up(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[7 + ROW_COUNT] = {
+    struct CMUnitTest tests[8 + ROW_COUNT] = {
+        cmocka_unit_test(test_starting_instances_are_not_deployed_again),
         cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
         cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
         cmocka_unit_test(test_the_last_copy_of_a_generation_is_not_given_up),
@@ -509,7 +555,7 @@ int main(void) {
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[7 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[8 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,6 +40,10 @@ void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
 
 static void advise_deploy(struct ctl_item *item, const struct ctl_survey *s, uint64_t version_id,
                           unsigned present_count) {
+    if (present_count >= ctl_wanted_count(s)) {
+        ctl_item_advise(item, "Enough instances run. Wait for those that are starting.");
+        return;
+    }
     const unsigned count = ctl_wanted_count(s) - present_count;
     const char *plural = count == 1 ? "" : "s";
     if (version_id != 0 && s->versions[version_id].status == AUTH_VERSION_ENROLLED) {
@@ -103,6 +107,88 @@ static void report_unsaved(const struct ctl_survey *s, struct ctl_report *r,
     }
 }
 
+/* ---- A lost majority, without the app's owner: the survivors are saved, shut down and recovered ---- */
+
+/* Returns true if only nodes without a majority run, and the operator has seen the others exit. */
+static bool is_cut_off(const struct ctl_survey *s) {
+    const unsigned survivor_count = ctl_select(s, IS_WORKING | LACKS_MAJORITY, 0).count;
+    return survivor_count > 0 && s->unexamined_count == 0 &&
+           survivor_count + ctl_select(s, IS_GONE, IS_RUNNING | IS_HEARD).count == s->count;
+}
+
+/* Returns why the custodians might not bring the survivors' secret back, or NULL. */
+static const char *restart_obstacle(const struct ctl_survey *s) {
+    const uint64_t version_id = ctl_main_version(s, IS_WORKING, 0);
+    if (ctl_of_version(s, version_id, 0).count < s->count ||
+        s->versions[version_id].status != AUTH_VERSION_ENROLLED) {
+        return "the instances are not all of one ENROLLED version";
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        if (!ctl_instance_is(node, IS_WORKING, 0)) {
+            continue;
+        }
+        if (!ctl_instance_is(node, IS_TRUSTED, 0) ||
+            strcmp(node->secret_hash, s->secret_hash) != 0) {
+            return "a node does not prove its code, or lacks the secret on chain";
+        }
+        if (node->has_side_generation || node->missing_generation != 0 ||
+            node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS ||
+            node->verdicts[TOPIC_ROTATION] == CTL_FAILS ||
+            node->verdicts[TOPIC_DETACHED] == CTL_FAILS ||
+            node->verdicts[TOPIC_TAKEOVER] == CTL_FAILS) {
+            return "the shares may not yield every secret and generation that is needed";
+        }
+        if (node->threshold == 0 || node->ready_count < node->threshold) {
+            return "fewer custodians than the threshold have run `custodian sync` with this "
+                   "version";
+        }
+    }
+    return NULL;
+}
+
+static void offer_restart(struct ctl_item *item, const struct ctl_survey *s,
+                          const struct ctl_set *survivors) {
+    const char *obstacle = restart_obstacle(s);
+    if (obstacle != NULL) {
+        ctl_item_advise(item, "Without the app's owner there is no safe way, because %s.",
+                        obstacle);
+        return;
+    }
+    ctl_item_advise(item, "Only if the app's owner does not act, --give-up checks a riskier way, "
+                          "through a backup and the custodians.");
+    ctl_item_again(item, s, "give-up", survivors);
+    item->needs_decision = false; /* The run must stay to see the transactions. */
+}
+
+static void report_restart(const struct ctl_survey *s, struct ctl_report *r,
+                           const struct ctl_set *survivors) {
+    const char *obstacle = restart_obstacle(s);
+    const struct ctl_set all = ctl_select(s, 0, 0);
+    if (obstacle != NULL) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_REFUSED, survivors,
+                                       "These instances cannot be given up: %s.", obstacle),
+                        "Leave them running. They hold the last copy of the master secret.");
+        return;
+    }
+    if (ctl_select(s, IS_GIVEN_UP, IS_SAVED).count > 0) {
+        report_unsaved(s, r, survivors);
+        return;
+    }
+    struct ctl_item *item = ctl_report_add(r, TOPIC_RESTART, survivors,
+                                           "The data of these nodes is saved, and a threshold of "
+                                           "custodians has reported that they are ready.");
+    ctl_item_advise(
+        item, "The risk: every call fails until the restore. Writes after the save, and those that "
+              "only the dead nodes had, are lost. If too few custodians can give their shares, "
+              "every key is lost for good. So first have the custodians sync again, and make sure "
+              "that KMSRegistry's owner can sign. Stop the applications' writes, save again, and "
+              "copy the files. Then shut these instances down on the platform, and recover.");
+    ctl_item_sync(item);
+    ctl_item_save(item, s, survivors);
+    ctl_item_again(item, s, "gone", &all);
+}
+
 bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set running = ctl_select(s, IS_GONE | IS_RUNNING, 0);
     const struct ctl_set heard = ctl_select(s, IS_GONE | IS_HEARD, 0);
@@ -118,6 +204,9 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
                 r, TOPIC_WAIT, &heard,
                 "--gone names instances with which another node has had contact recently."),
             "Wait for three times DATA_SYNC_INTERVAL_SECONDS. If this stays, they still run.");
+    } else if (is_cut_off(s) && ctl_select(s, IS_WORKING, IS_GIVEN_UP).count == 0 &&
+               ctl_select(s, IS_GIVEN_UP, IS_WORKING).count == 0) {
+        report_restart(s, r, &given_up);
     } else if (given_up.count > 0 && obstacle != NULL) {
         struct ctl_item *item = ctl_report_add(r, TOPIC_REFUSED, &given_up,
                                                "These instances cannot be given up: %s.", obstacle);
@@ -224,6 +313,12 @@ static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint
         collector =
             waiting.has[i] && s->at[i].given_count > collector->given_count ? &s->at[i] : collector;
     }
+    if (ctl_select(s, IS_MEMBER | HAS_RECOVERED, 0).count > 0) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_SECRET_LOST, &waiting,
+                                       "The shares have yielded the master secret."),
+                        "Wait until the nodes use it. No further share is needed.");
+        return;
+    }
     const bool is_mismatch =
         collector->given_count > 0 && collector->given_count >= collector->threshold;
     struct ctl_item *item =
@@ -245,7 +340,7 @@ static void report_shares(const struct ctl_survey *s, struct ctl_report *r, uint
         /* A lone instance of another version may only have been awaiting approval. */
         const uint64_t lost_id = ctl_main_version(s, IS_GONE | IS_MEMBER, 0);
         const uint64_t id = lost_id != 0 ? lost_id : version_id;
-        advise_deploy(item, s, id, ctl_of_version(s, id, IS_MEMBER | AWAITS_SHARES).count);
+        advise_deploy(item, s, id, ctl_of_version(s, id, IS_MEMBER | IS_RUNNING).count);
         return;
     }
     /* With approval on, an old node of other code would return as a second cluster, so `give` refuses. */
@@ -273,6 +368,25 @@ static bool may_have_data(const struct ctl_survey *s) {
         }
     }
     return false;
+}
+
+/* The chain does not show whether a hash was ever set, so the advice covers a reset too. */
+static bool check_not_started(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set all = ctl_select(s, 0, 0);
+    if (!s->is_hash_unset || s->is_contract_foreign || ctl_select(s, HAS_SECRET, 0).count > 0 ||
+        ctl_select(s, IS_OPAQUE, 0).count > 0) {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(r, TOPIC_NOT_STARTED, &all,
+                                           "This cluster has not started: KMSRegistry has no hash, "
+                                           "and no responding node has a secret.");
+    ctl_item_advise(item,
+                    "%s There is nothing to recover. But if this cluster has served before, "
+                    "somebody has reset the hash: start no node, and follow "
+                    "docs/operators/runbooks/master-secret-changed.md.",
+                    s->count == 0 ? "Deploy the first instance."
+                                  : "Remove the reason that the first instance reports.");
+    return true;
 }
 
 static void report_no_service(const struct ctl_survey *s, struct ctl_report *r) {
@@ -354,6 +468,9 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
                         "After a stop on chain, wait for three times REGISTRY_REFRESH_SECONDS. "
                         "Otherwise remove the reason that the other voters report.");
     }
+    if (is_cut_off(s)) {
+        offer_restart(item, s, &lacking);
+    }
     return true;
 }
 
@@ -400,7 +517,7 @@ bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
         return check_sides(s, r) || ctl_check_verdicts(s, r, TOPIC_CHAIN_STALE) ||
                check_majority(s, r) || check_generation(s, r) || is_changed;
     }
-    if (!check_stranded(s, r) && !check_generation(s, r)) {
+    if (!check_stranded(s, r) && !check_generation(s, r) && !check_not_started(s, r)) {
         report_no_service(s, r);
     }
     return true;
@@ -475,7 +592,6 @@ void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
                 item,
                 "Then move the files node-*.unproven away, or a later restore would include them.");
         }
-        /* A restore brings back the date of an earlier backup, so doctor may not ask for this one. */
         ctl_item_backup(item);
         ctl_item_command(item, CTL_BY_OPERATOR, "doctor");
     }

@@ -8,6 +8,13 @@
 
 #define BACKUP_AGE_S_MAX 3600u
 #define PERMISSION_LEFT_S_MIN (7ull * 86400)
+#define AFFECTED                                                                                 \
+    "A rotation affects every application with named keys: they stay in their generation until " \
+    "it "                                                                                        \
+    "rotates them. After any recovery or lost majority, an application without an application "  \
+    "file "                                                                                      \
+    "must also name a generation to create or rotate a key. Their owners run `novakmsctl app "   \
+    "check`."
 
 /* The topics on which each instance has its own verdict. */
 static const struct {
@@ -37,9 +44,11 @@ static const struct {
                               "Decide which secret the cluster needs before you replace any node.",
                               "status" },
     [TOPIC_ROTATION] = { "A rotation of the master secret is prepared.",
-                         "Finish or abandon it. Abandon it if the nodes are vulnerable, because "
-                         "they know its secret.",
+                         "Abandon it only if the nodes are vulnerable, because they know its "
+                         "secret, or if you must upgrade first. " AFFECTED,
                          "rotate --status" },
+    [TOPIC_BACKUP_DUE] = { "No backup was taken since the restore.",
+                           "Keep a copy of the restored file, and take a backup now.", NULL },
     [TOPIC_DETACHED] = { "A generation in use is not on chain, or was skipped.",
                          "Keep its shares. After a reorganization, the owner appends it again.",
                          "rotate --status" },
@@ -83,16 +92,33 @@ static const struct {
                          NULL },
 };
 
+static void advise_rotation(struct ctl_item *item, const struct ctl_instance *node) {
+    ctl_append(item->detail, sizeof(item->detail),
+               " %" PRIu32 " of %" PRIu32 " custodians have its share, and it needs %" PRIu32 ".",
+               node->pending_count, node->custodian_count, node->threshold);
+    ctl_item_advise(
+        item, "%s",
+        node->pending_count < node->threshold
+            ? "Next, the custodians fetch their new shares."
+            : "Next, KMSRegistry's owner sends the transaction that `rotate --status` prints.");
+    if (node->pending_count < node->custodian_count) {
+        ctl_item_sync(item);
+    }
+}
+
 bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum ctl_topic topic) {
     const struct ctl_set failing = ctl_failing(s, topic);
     if (failing.count == 0 || s->ignores[topic] || remedies[topic].detail == NULL) {
         return false;
     }
     struct ctl_item *item = ctl_report_add(r, topic, &failing, "%s", remedies[topic].detail);
+    if (topic == TOPIC_ROTATION) {
+        advise_rotation(item, &s->at[ctl_set_first(&failing)]);
+    }
     ctl_item_advise(item, "%s", remedies[topic].action);
     if (remedies[topic].command != NULL) {
         ctl_item_command(item, CTL_BY_OPERATOR, "%s", remedies[topic].command);
-    } else if (topic == TOPIC_CHAIN_STALE) {
+    } else if (topic == TOPIC_CHAIN_STALE || topic == TOPIC_BACKUP_DUE) {
         ctl_item_backup(item);
     }
     if (topic == TOPIC_ROTATION) {
@@ -159,9 +185,38 @@ bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         " custodians are known to have their share, and a recovery needs %" PRIu32 ". Missing: %s.",
         worst->fetched_count, worst->custodian_count, worst->threshold, worst->awaited);
     ctl_item_advise(item,
-                    "Each of them fetches their share. Their anchor must accept this version.");
-    ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
+                    "Each of them fetches their share. If they have not accepted this version, "
+                    "the command says so, and they verify it first.");
+    ctl_item_sync(item);
     return true;
+}
+
+static void report_unready(struct ctl_report *r, enum ctl_topic topic, const char *state,
+                           const char *names) {
+    if (names[0] != '\0') {
+        struct ctl_item *item =
+            ctl_report_add(r, topic, NULL, "These custodians %s: %s.", state, names);
+        ctl_item_advise(item, "Each of them syncs, and does what the command's last line says.");
+        ctl_item_sync(item);
+    }
+}
+
+/* What the custodians and the owner owe once a version serves. */
+static void check_custodians(const struct ctl_survey *s, struct ctl_report *r,
+                             uint64_t version_id) {
+    const struct ctl_set working = ctl_of_version(s, version_id, IS_WORKING);
+    const struct ctl_instance *node = &s->at[ctl_set_first(&working)];
+    report_unready(r, TOPIC_NOT_READY, "have last synced with another version", node->outdated);
+    report_unready(r, TOPIC_NOT_SYNCED, "have never reported that they are ready", node->unsynced);
+    if (node->verdicts[TOPIC_ROTATION_DUE] == CTL_FAILS &&
+        node->verdicts[TOPIC_ROTATION] != CTL_FAILS) {
+        struct ctl_item *item =
+            ctl_report_add(r, TOPIC_ROTATION_DUE, NULL,
+                           "A former custodian has a share of the generation in use.");
+        ctl_item_advise(
+            item, "Revoke the versions that list them, and rotate the master secret. " AFFECTED);
+        ctl_item_command(item, CTL_BY_OWNER, "rotate");
+    }
 }
 
 /* The record of a backup is replicated, so the oldest report counts: one node cannot hide a missing backup. */
@@ -383,7 +438,7 @@ static void list_unchecked(const struct ctl_survey *s, struct ctl_report *r) {
     }
     (void)ctl_report_add(
         r, TOPIC_UNCHECKED_PEOPLE, NULL,
-        "The backup file (`backup --check`), the custodians' files and anchors (`recovery check`), "
+        "The backup file (`backup --check`), the custodians' files since their last sync, "
         "the first secret's origin (--new-cluster), the recovery drill, and that alerts reach "
         "somebody.");
 }
@@ -474,6 +529,7 @@ void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_check_members(s, r);
         (void)ctl_check_approval(s, r, ctl_main_version(s, IS_MEMBER | AWAITS_APPROVAL, 0));
         (void)ctl_check_shares(s, r, newest_id, true);
+        check_custodians(s, r, newest_id);
         (void)ctl_check_backup(s, r);
         check_versions(s, r, newest_id);
     }

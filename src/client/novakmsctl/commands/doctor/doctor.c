@@ -54,6 +54,21 @@ static bool is_listed(const char *const *lists, const char *word) {
     return false;
 }
 
+/* Returns a listed number that is above the limit, or 0. */
+static uint64_t find_above(const char *const *lists, uint64_t limit) {
+    for (size_t i = 0; i < CTL_DOCTOR_LIST_COUNT_MAX && lists[i] != NULL; i++) {
+        struct span left = text_setting(lists[i]);
+        struct span item = SPAN_EMPTY;
+        uint64_t number = 0;
+        while (text_next(&left, &item)) {
+            if (bytes_parse_decimal(item, UINT64_MAX, &number).err == E_OK && number > limit) {
+                return number;
+            }
+        }
+    }
+    return 0;
+}
+
 static bool has_change(const struct ctl_item *item, struct ctl_change change) {
     for (size_t i = 0; i < item->change_count; i++) {
         if (item->changes[i].kind == change.kind && item->changes[i].id == change.id) {
@@ -70,6 +85,11 @@ static void declare(const struct run *run, struct ctl_instance *node) {
     node->traits |= is_listed(run->o->doctor.gone, id) ? IS_GONE : 0U;
     node->traits |= is_listed(run->o->doctor.give_up, id) ? IS_GIVEN_UP : 0U;
     node->traits |= run->is_shutdown && has_change(&run->shown, stop) ? IS_LEAVING : 0U;
+    /* An interrupted upgrade keeps collecting its stops for one batch. */
+    if (run->o->command->id == CTL_UPGRADE && node->version_id != ctl_upgrade_version(run->o) &&
+        ctl_instance_is(node, IS_GONE, 0)) {
+        node->traits |= IS_LEAVING;
+    }
 }
 
 /* ---- One look at the cluster ---- */
@@ -97,6 +117,7 @@ static RC examine(struct run *run, struct status *why) {
     }
     ctl_saved_note(&run->saved, run->nodes, s);
     s->wants_revocation = o->doctor.revoke || o->doctor.revoke_newer[0] != NULL;
+    s->unknown_version_id = find_above(o->doctor.revoke_newer, s->version_count);
     for (size_t i = 1; i <= s->version_count; i++) {
         char id[24] = "";
         ctl_append(id, sizeof(id), "%zu", i);
@@ -206,7 +227,7 @@ static enum ctl_exit follow(struct run *run) {
             return code;
         }
         /* Later, an instance is often silent for a moment, because it has just been registered. */
-        if (step->needs_decision && is_first) {
+        if (step->needs_decision && (is_first || step->topic == TOPIC_RESTART)) {
             ctl_complain("the next step needs your decision.");
             return CTL_OTHER;
         }

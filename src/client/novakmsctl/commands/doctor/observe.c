@@ -51,7 +51,8 @@ static RC read_contract(const struct ctl_options *o, struct wallet address, stru
     s->is_contract_foreign =
         !cluster.is_same_app || !wallet_equal(&cluster.app_registry, &own.app_registry);
     const struct span hash = { cluster.secret_hash, CHAIN_HASH_BYTES };
-    if (!span_equal(hash, (struct span){ unset, sizeof(unset) })) {
+    s->is_hash_unset = span_equal(hash, (struct span){ unset, sizeof(unset) });
+    if (!s->is_hash_unset) {
         (void)ctl_hex_text(hash, s->secret_hash);
     }
     return OK;

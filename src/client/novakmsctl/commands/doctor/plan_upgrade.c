@@ -58,12 +58,9 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
     return item;
 }
 
-/* A custodian who has not approved the new code lacks it, and would be left with an empty anchor. */
-static void update_anchors(const struct plan *p, struct ctl_item *item, bool fetches) {
+/* Sync drops only revoked code. A custodian who has not approved the new code would be left with an empty anchor. */
+static void update_anchors(const struct plan *p, struct ctl_item *item) {
     ctl_item_accept_code(item, "anchor add", "");
-    if (fetches) {
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "recovery fetch --identity key.txt --out shares");
-    }
     for (size_t i = 0; i < item->change_count && item->line_count < CTL_LINE_COUNT_MAX; i++) {
         const char *measurement = p->s->versions[item->changes[i].id].measurement;
         if (!is_code_kept(p, measurement)) {
@@ -81,7 +78,7 @@ static bool deprecate(const struct plan *p) {
                         "Deprecate the other versions, so that no further instance of them gets "
                         "the secret. Each custodian removes them from their anchor, and withdraws "
                         "any approval of them. Meanwhile, deploy the remaining new instances.");
-        update_anchors(p, item, false);
+        update_anchors(p, item);
     }
     return item != NULL;
 }
@@ -124,8 +121,8 @@ static void deploy(const struct plan *p, unsigned count) {
 /* Returns the old instances that can go together, of which at most spare_count work. */
 static struct ctl_set choose_leavers(const struct plan *p, unsigned spare_count) {
     struct ctl_set set = ctl_select(p->s, IS_LEAVING, 0);
-    if (set.count > 0) {
-        return set; /* Their transactions may be on the way. */
+    if (ctl_select(p->s, IS_LEAVING | IS_RUNNING, 0).count > 0) {
+        return set; /* They may be shutting down, and their transactions may be on the way. */
     }
     for (size_t i = 0; i < p->s->count && set.count < CTL_CHANGE_COUNT_MAX; i++) {
         const unsigned cost = ctl_instance_is(&p->s->at[i], IS_WORKING, 0) ? 1 : 0;
@@ -137,6 +134,48 @@ static struct ctl_set choose_leavers(const struct plan *p, unsigned spare_count)
         }
     }
     return set;
+}
+
+/* Returns how many more nodes must serve before an old one goes. With --nodes, one spare node is enough. Without
+ * it, all new nodes start first, because a half-upgraded cluster does not show its original size. */
+static unsigned missing_count(const struct plan *p) {
+    const unsigned working = ctl_select(p->s, IS_WORKING, 0).count;
+    const unsigned old = working - p->upgraded.count;
+    unsigned wanted = ctl_wanted_count(p->s);
+    unsigned present = p->upgraded.count;
+    if (p->s->node_count == 0) {
+        wanted = old > wanted ? old : wanted;
+    } else if (old > 0) {
+        /* One of two voters cannot leave without an outage. */
+        wanted = wanted < 2 ? 3 : wanted + 1;
+        present = working;
+    }
+    if (present < wanted) {
+        return wanted - present;
+    }
+    return p->upgraded.count == 0 ? 1 : 0;
+}
+
+/* The nodes drop dead voters by themselves. So the stops on chain add up, and only the last batch must be sent. */
+static void report_stop(const struct plan *p, const struct ctl_set *set) {
+    const struct ctl_set running = ctl_set_without(*set, ctl_select(p->s, 0, IS_RUNNING));
+    const unsigned starting = ctl_of_version(p->s, p->version_id, 0).count - p->upgraded.count;
+    const unsigned missing = missing_count(p);
+    struct ctl_item *item = ctl_report_add(
+        p->r, TOPIC_STOP, running.count > 0 ? &running : set,
+        "The other nodes have the secret, the data and a majority without these instances.");
+    ctl_item_advise(item, "On the platform, shut down these instances and no others.");
+    if (ctl_set_without(p->old, *set).count == 0) {
+        ctl_item_advise(item, "Then send the transactions, which stop all old instances on chain.");
+    } else {
+        ctl_item_advise(item, "The transactions can wait, because the next stop repeats them. Send "
+                              "them only if this step stays for several minutes.");
+    }
+    if (running.count == 0 && p->upgraded.count > 0 && missing > starting) {
+        ctl_item_advise(item, "Meanwhile, deploy %u more of version %" PRIu64 ".",
+                        missing - starting, p->version_id);
+    }
+    (void)ctl_offer_stops(item, p->s, set);
 }
 
 static void retire(const struct plan *p, unsigned spare_count) {
@@ -157,12 +196,7 @@ static void retire(const struct plan *p, unsigned spare_count) {
         }
         return;
     }
-    struct ctl_item *item = ctl_report_add(
-        p->r, TOPIC_STOP, &set,
-        "The other nodes have the secret, the data and a majority without these instances.");
-    ctl_item_advise(
-        item, "On the platform, shut down these instances and no others. Then stop them on chain.");
-    (void)ctl_offer_stops(item, p->s, &set);
+    report_stop(p, &set);
 }
 
 /* Old nodes may fail these checks: that is a reason to replace them. */
@@ -190,26 +224,6 @@ static bool check_metrics(const struct plan *p) {
            ctl_check_verdicts(p->s, p->r, TOPIC_NO_PAGES);
 }
 
-/* Returns how many more nodes must serve before an old one goes. With --nodes, one spare node is enough. Without
- * it, all new nodes start first, because a half-upgraded cluster does not show its original size. */
-static unsigned missing_count(const struct plan *p) {
-    const unsigned working = ctl_select(p->s, IS_WORKING, 0).count;
-    const unsigned old = working - p->upgraded.count;
-    unsigned wanted = ctl_wanted_count(p->s);
-    unsigned present = p->upgraded.count;
-    if (p->s->node_count == 0) {
-        wanted = old > wanted ? old : wanted;
-    } else if (old > 0) {
-        /* One of two voters cannot leave without an outage. */
-        wanted = wanted < 2 ? 3 : wanted + 1;
-        present = working;
-    }
-    if (present < wanted) {
-        return wanted - present;
-    }
-    return p->upgraded.count == 0 ? 1 : 0;
-}
-
 static bool revoke_others(const struct plan *p) {
     struct ctl_item *item = withdraw(p, TOPIC_REVOKE, CTL_REVOKE_VERSION);
     if (item == NULL) {
@@ -217,10 +231,11 @@ static bool revoke_others(const struct plan *p) {
     }
     ctl_item_advise(item,
                     "Revoke these versions now. Leave no revocation queued: after a rollback, "
-                    "it would strand every node. Each custodian fetches their share again, "
-                    "and removes the other code from their anchor when it is revoked, if they had "
-                    "accepted it.");
-    update_anchors(p, item, true);
+                    "it would strand every node. The custodians' next sync removes the revoked "
+                    "code from their anchors.");
+    ctl_item_sync(item);
+    const struct ctl_set gone = ctl_select(p->s, IS_GONE, 0);
+    (void)ctl_offer_stops(item, p->s, &gone); /* Checked by joins_revocation. */
     return true;
 }
 
@@ -232,11 +247,10 @@ static void advise_revocation(const struct plan *p, struct ctl_item *item) {
         newer_id = id > p->version_id && is_kept(p, id) ? id : newer_id;
     }
     if (has_old) {
-        ctl_item_advise(item,
-                        "Revoke the old versions once this one has proved itself: it has run "
-                        "under load, `backup --check` passes, and a node has joined since "
-                        "the last old one stopped. Each custodian fetches their share again now.");
-        update_anchors(p, item, true);
+        ctl_item_advise(item, "Revoke the old versions once this one has proved itself: it has run "
+                              "under load, `backup --check` passes, and a node has joined since "
+                              "the last old one stopped. Each custodian syncs now.");
+        ctl_item_sync(item);
         ctl_item_command(item, CTL_BY_OPERATOR, "--revoke");
         ctl_item_mark_decision(item)->kind = CTL_LINE_AGAIN;
     }
@@ -253,9 +267,31 @@ static void advise_revocation(const struct plan *p, struct ctl_item *item) {
                                              : "All other versions are revoked.");
 }
 
+/* Returns true if the stops of new instances that have exited can share the batch of the revocation. */
+static bool joins_revocation(const struct plan *p) {
+    const struct ctl_set gone = ctl_select(p->s, IS_GONE, 0);
+    return p->s->wants_revocation && p->old.count == 0 && missing_count(p) == 0 &&
+           ctl_select(p->s, 0, IS_RUNNING | IS_GONE).count == 0 &&
+           ctl_stop_obstacle(p->s, &gone) == NULL;
+}
+
+static bool check_unwanted(const struct plan *p) {
+    const bool is_own =
+        p->version_id <= p->s->version_count && p->s->versions[p->version_id].is_unwanted;
+    if (is_own || p->s->unknown_version_id != 0) {
+        ctl_item_advise(ctl_report_add(p->r, TOPIC_REFUSED, NULL,
+                                       "--revoke-newer names version %" PRIu64 ", which %s.",
+                                       is_own ? p->version_id : p->s->unknown_version_id,
+                                       is_own ? "is the one to keep" : "does not exist"),
+                        "Correct the number. The newest version is %zu.", p->s->version_count);
+    }
+    return is_own || p->s->unknown_version_id != 0;
+}
+
 /* The last step has no transaction, because nothing would watch whether it stays safe. */
 static void finish(const struct plan *p) {
-    if ((p->s->is_vulnerable || p->s->wants_revocation) && revoke_others(p)) {
+    if (((p->s->is_vulnerable || p->s->wants_revocation) && revoke_others(p)) ||
+        ctl_check_unreachable(p->s, p->r)) {
         return;
     }
     struct ctl_item *item = ctl_report_add(p->r, TOPIC_DONE, NULL,
@@ -283,7 +319,8 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
                             .old = ctl_set_without(ctl_select(s, 0, 0),
                                                    ctl_of_version(s, version_id, 0)),
                             .upgraded = ctl_of_version(s, version_id, IS_WORKING) };
-    if (ctl_check_app(s, r) || ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+    if (ctl_check_app(s, r) || check_unwanted(&p) || ctl_check_declarations(s, r) ||
+        ctl_check_outage(s, r)) {
         return;
     }
     if (version_id > s->version_count) {
@@ -298,7 +335,8 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         refuse_version(&p, "REVOKED");
         return;
     }
-    if (ctl_check_unreachable(s, r) || ctl_check_secret(s, r) || check_new_nodes(&p)) {
+    if ((!joins_revocation(&p) && ctl_check_unreachable(s, r)) || ctl_check_secret(s, r) ||
+        check_new_nodes(&p)) {
         return;
     }
     if (p.old.count > 0 && (ctl_check_verdicts(s, r, TOPIC_ROTATION) ||

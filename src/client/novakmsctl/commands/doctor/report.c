@@ -121,3 +121,7 @@ void ctl_item_save(struct ctl_item *item, const struct ctl_survey *s, const stru
 void ctl_item_backup(struct ctl_item *item) {
     ctl_item_command(item, CTL_BY_OPERATOR, "backup kms.backup " BACKUP_KEY);
 }
+
+void ctl_item_sync(struct ctl_item *item) {
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync");
+}

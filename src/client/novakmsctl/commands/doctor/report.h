@@ -69,6 +69,8 @@ void ctl_item_again(struct ctl_item *item, const struct ctl_survey *s, const cha
                     const struct ctl_set *set);
 /* Appends a command for each of these nodes that saves its data in node-ID.unproven. */
 void ctl_item_save(struct ctl_item *item, const struct ctl_survey *s, const struct ctl_set *set);
+/* Appends the custodians' routine command. */
+void ctl_item_sync(struct ctl_item *item);
 /* Appends the command that takes a backup. */
 void ctl_item_backup(struct ctl_item *item);
 

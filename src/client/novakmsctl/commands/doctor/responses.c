@@ -29,22 +29,46 @@ static struct span span_of(ProtobufCBinaryData bytes) {
 
 /* ---- Calls ---- */
 
+static void add_name(char names[static STATUS_TEXT_BYTES], const Novakms__V1__Custodian *c) {
+    ctl_append(names, STATUS_TEXT_BYTES, "%s%s (share %" PRIu32 ")", names[0] == '\0' ? "" : ", ",
+               c->name, c->number);
+}
+
+static void note_readiness(struct ctl_instance *node,
+                           const Novakms__V1__GetRecoveryResponse *state) {
+    if (!state->reports_readiness) {
+        node->verdicts[TOPIC_ROTATION_DUE] = node->verdicts[TOPIC_NOT_READY] = CTL_NOT_REPORTED;
+        return;
+    }
+    judge(node, TOPIC_ROTATION_DUE, state->has_former_custodian);
+    for (size_t i = 0; i < state->n_custodians; i++) {
+        const Novakms__V1__Custodian *c = state->custodians[i];
+        if (c->has_fetched && c->ready_version == node->version_id) {
+            node->ready_count++;
+        } else if (c->has_fetched) {
+            add_name(c->ready_version == 0 ? node->unsynced : node->outdated, c);
+        }
+    }
+}
+
 static void note_recovery(struct ctl_instance *node,
                           const Novakms__V1__GetRecoveryResponse *state) {
     mark(node, IS_STRANDED | HAS_SECRET, state->is_stranded);
     mark(node, AWAITS_SHARES, state->is_waiting);
     mark(node, AWAITS_RESTORE, state->is_data_held);
     mark(node, REQUIRES_APPROVAL, state->requires_approval);
+    mark(node, HAS_RECOVERED, state->is_recovered);
+    note_readiness(node, state);
     node->threshold = state->needed;
     node->custodian_count = (uint32_t)state->n_custodians;
     for (size_t i = 0; i < state->n_custodians; i++) {
         const Novakms__V1__Custodian *c = state->custodians[i];
         const bool has_given = c->has_given && !c->was_wrong;
         node->fetched_count += c->has_fetched ? 1 : 0;
+        node->pending_count += c->has_fetched_pending ? 1 : 0;
         node->given_count += has_given ? 1 : 0;
         if (state->is_waiting ? !has_given : !c->has_fetched) {
-            ctl_append(node->awaited, sizeof(node->awaited), "%s%s (share %" PRIu32 ")",
-                       node->awaited[0] == '\0' ? "" : ", ", c->name, c->number);
+            add_name(node->awaited, c);
         }
     }
     if (state->generations != NULL) {
@@ -203,6 +227,7 @@ static const struct limit {
     { TOPIC_DETACHED, "rotation_detached_generation", 0, NULL, false },
     { TOPIC_GENERATIONS_UNREADABLE, "rotation_contract_unreadable", 0, NULL, false },
     { TOPIC_RUNTIME_SCHEME, "runtime_scheme_unknown", 0, NULL, false },
+    { TOPIC_BACKUP_DUE, "backup_predates_restore", 0, NULL, false },
     { TOPIC_TEE_KEY, "tee_key_required", 1, NULL, true },
 };
 

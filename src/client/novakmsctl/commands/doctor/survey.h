@@ -38,6 +38,7 @@ enum {
     IS_GIVEN_UP = 1 << 17,     /* --give-up */
     IS_SAVED = 1 << 18,        /* node-ID.unproven has its data (saved.h). */
     IS_LEAVING = 1 << 19,      /* The current step tells the operator to shut it down. */
+    HAS_RECOVERED = 1 << 20,   /* It awaits shares no longer, and is about to use their secret. */
 };
 
 /* Some of a survey's instances, by index. */
@@ -75,6 +76,11 @@ struct ctl_instance {
     uint32_t custodian_count;
     uint32_t fetched_count;
     uint32_t given_count;
+    uint32_t pending_count; /* The custodians who have fetched the share of a prepared rotation. */
+    uint32_t ready_count;   /* Those who have their share, and have synced with this version. */
+    /* The others who have their share. Untrusted. */
+    char outdated[STATUS_TEXT_BYTES]; /* They have synced with another version. */
+    char unsynced[STATUS_TEXT_BYTES]; /* They never have. */
 
     /* From its pages. */
     uint64_t voter_count;     /* 0: it has no voter set. */
@@ -108,6 +114,7 @@ struct ctl_survey {
     bool has_contract;
     bool is_contract_foreign; /* It names another app or registry. */
     bool is_owner_key;
+    bool is_hash_unset;
     char secret_hash[CTL_HASH_TEXT_BYTES]; /* Empty while it is unset. */
 
     /* From the operator. */
@@ -115,8 +122,9 @@ struct ctl_survey {
     bool is_vulnerable;      /* --vulnerable */
     const char *wrong_entry; /* Of the cluster file: the chain or a node contradicts it. Or NULL. */
     bool wants_revocation;   /* --revoke or --revoke-newer */
-    bool is_giving_up;       /* --give-up */
-    bool has_saved_files;    /* Some file node-*.unproven exists. */
+    uint64_t unknown_version_id; /* --revoke-newer names it, and it is not enrolled. Or 0. */
+    bool is_giving_up;           /* --give-up */
+    bool has_saved_files;        /* Some file node-*.unproven exists. */
     bool ignores[TOPIC_COUNT];
     unsigned node_count; /* --nodes; 0 if it is not given. */
 };

@@ -24,6 +24,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "No data is served. These nodes hold the only copy of the writes since the last backup.") \
     X(STRANDED, "nodes-stranded", CRITICAL, "runbooks/nodes-stranded", \
       "No data is served. These nodes hold the only copy of the writes since the last backup.") \
+    X(NOT_STARTED, "not-started", CRITICAL, "deployment", "No call works until a first node has made the master secret.") \
     X(NO_NODE, "no-node-responds", CRITICAL, "recovery", "Unless only this machine is cut off, every call fails.") \
     X(SECRET_LOST, "awaiting-shares", CRITICAL, "recovery", "Every call fails until the master secret is back.") \
     X(GENERATION_MISSING, "generation-missing", CRITICAL, "runbooks/generations", \
@@ -62,6 +63,9 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "If all nodes stop, the master secret may be lost.") \
     X(SHARE_MISSING, "share-not-fetched", WARNING, "runbooks/custodian-unavailable", \
       "A recovery depends on fewer people than planned.") \
+    X(NOT_READY, "custodian-not-ready", WARNING, "custodian", "They may be unable to give their shares to this version.") \
+    X(ROTATION_DUE, "rotation-due", WARNING, "runbooks/custodian-leaves", "That share still counts towards every key.") \
+    X(BACKUP_DUE, "backup-due", CRITICAL, "backup", "If all nodes stop, the writes since the restore are lost.") \
     X(NO_BACKUP, "no-backup", CRITICAL, "runbooks/backups-failing", "If all nodes stop, the data may be lost.") \
     X(BACKUP_OLD, "backup-old", CRITICAL, "runbooks/backups-failing", "If all nodes stop, later writes are lost.") \
     X(PERMISSION, "backup-permission", WARNING, "backup", "Scheduled backups fail once it has expired.") \
@@ -82,6 +86,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(UNSAVED, "unsaved-data", CRITICAL, "runbooks/nodes-stranded", "The writes since the last backup are lost.") \
     X(SPARE_VERSION, "version-unused", ADVICE, "upgrade", \
       "No rotation can start. Without approval, a new instance of an ENROLLED version gets the secret.") \
+    X(NOT_SYNCED, "custodian-not-synced", ADVICE, "custodian", "Their folders and anchors may be outdated.") \
     X(APPROVAL_OFF, "approval-off", ADVICE, "approval", "Whoever can enroll a version can take the master secret.") \
     X(ROTATION_OFF, "rotation-off", ADVICE, "rotation", "After a leak, a rotation needs an upgrade first.") \
     X(TEE_KEY, "tee-key-optional", ADVICE, "upgrade", "An application with an open signing route exposes its keys.") \
@@ -98,6 +103,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(DEPRECATE, "deprecate", PROCEDURE, "runbooks/vulnerable-version", "No version becomes ENROLLED again.") \
     X(SAVE, "save", PROCEDURE, "runbooks/nodes-stranded", "") \
     X(STOP, "stop", PROCEDURE, "cluster", "A stop on chain cannot be undone.") \
+    X(RESTART, "restart", PROCEDURE, "runbooks/quorum-lost", "Shutting the nodes down cannot be undone.") \
     X(REVOKE, "revoke", PROCEDURE, "upgrade", "After the revocation, a rollback needs a rebuild.") \
     X(WAIT, "wait", PROCEDURE, "cluster", "") \
     X(REFUSED, "refused", PROCEDURE, "cluster", "") \

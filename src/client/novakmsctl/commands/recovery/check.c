@@ -261,14 +261,26 @@ static enum ctl_exit tell(const struct checking *c, enum ctl_exit examined) {
     return code;
 }
 
-enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *nodes) {
+static enum ctl_exit tell_first(const struct checking *c, enum ctl_exit examined) {
+    for (size_t i = 0; i < PROBLEM_COUNT; i++) {
+        if (c->has[i] && i != THRESHOLD) {
+            ctl_complain("your folder is not ready. %s %s", problems[i].detail, problems[i].action);
+            return CTL_OTHER;
+        }
+    }
+    return examined;
+}
+
+static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes, const char *dir,
+                         enum ctl_exit (*tell_cb)(const struct checking *c,
+                                                  enum ctl_exit examined)) {
     AUTO(checking_close) struct checking *c = calloc(1, sizeof(*c));
     if (c == NULL) {
         ctl_complain("out of memory.");
         return CTL_OTHER;
     }
     c->options = o;
-    c->dir = ctl_path(o->operands[0], c->dir_buffer);
+    c->dir = ctl_path(dir, c->dir_buffer);
     enum ctl_exit code = ctl_key_init(&c->key, o);
     code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &c->key, c->dir) : code;
     code = code == CTL_DONE ? ctl_folder_init(&c->folder, o, &c->key, c->dir) : code;
@@ -277,5 +289,14 @@ enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *
         return code;
     }
     const enum ctl_exit examined = examine(c, nodes);
-    return tell(c, examined == CTL_DONE ? code : examined);
+    return tell_cb(c, examined == CTL_DONE ? code : examined);
+}
+
+enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *nodes) {
+    return run(o, nodes, o->operands[0], tell);
+}
+
+enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                         const char *dir) {
+    return run(o, nodes, dir, tell_first);
 }

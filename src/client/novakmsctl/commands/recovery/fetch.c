@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/hex.h"
+#include "base/text.h"
 #include "crypto/sha256.h"
 #include "novakmsctl/commands/recovery/custody.h"
 #include "novakmsctl/commands/recovery/key.h"
@@ -35,6 +36,7 @@ struct fetched {
     struct share_text text; /* Zero: there is none. */
     struct generation_list lineage;
     struct share_proof proof;
+    struct ctl_receipt receipt;
     struct place place;
 };
 
@@ -357,27 +359,44 @@ static enum ctl_exit open_and_save(struct fetching *f, const share_answer *answe
     return code == CTL_DONE && !save(f, answer, out, bare) ? CTL_OTHER : code;
 }
 
-/* Checks and saves the share, and only then tells the cluster. */
-static enum ctl_exit keep(struct fetching *f, const share_answer *share, struct fetched *out) {
+static enum ctl_exit confirm(struct ctl_nodes *nodes, struct ctl_receipt *receipt,
+                             uint64_t ready_version) {
     Novakms__V1__ConfirmShareRequest request = NOVAKMS__V1__CONFIRM_SHARE_REQUEST__INIT;
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
-    uint8_t proof[SHA256_BYTES];
-    uint8_t hash[GENERATION_HASH_BYTES];
-    const enum ctl_exit code = open_and_save(f, share, out, proof);
-    if (code != CTL_DONE) {
-        return code;
-    }
-    memcpy(hash, share_text_secret(&out->text), sizeof(hash));
-    request.recipient = f->custodian->recipient;
-    request.proof = (ProtobufCBinaryData){ sizeof(proof), proof };
-    request.secret_hash = (ProtobufCBinaryData){ sizeof(hash), hash };
-    ctl_node_call(f->nodes, f->node, "ConfirmShare", &request.base, &answer);
-    if (answer.code == NOVAKMS_FAILED_PRECONDITION && is_outage(f->nodes)) {
+    request.recipient = receipt->recipient;
+    request.proof = (ProtobufCBinaryData){ sizeof(receipt->proof), receipt->proof };
+    request.secret_hash = (ProtobufCBinaryData){ sizeof(receipt->hash), receipt->hash };
+    request.ready_version = ready_version;
+    ctl_node_call(nodes, receipt->node, "ConfirmShare", &request.base, &answer);
+    if (answer.code == NOVAKMS_FAILED_PRECONDITION && is_outage(nodes)) {
         ctl_warn("warning: no node is in service, so the cluster has not recorded this fetch. Keep "
                  "your other shares, and fetch again when it serves.");
         return CTL_DONE;
     }
     return answer.message == NULL ? ctl_answer_report(&answer) : CTL_DONE;
+}
+
+enum ctl_exit ctl_recovery_report_ready(struct ctl_nodes *nodes, struct ctl_receipt *receipt) {
+    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(receipt->node);
+    if (state != NULL && !state->reports_readiness) {
+        ctl_warn("warning: nodes of 0.3.0 and older do not record that you are ready.");
+        return CTL_DONE;
+    }
+    return confirm(nodes, receipt, receipt->version_id);
+}
+
+/* Checks and saves the share, and only then tells the cluster. */
+static enum ctl_exit keep(struct fetching *f, const share_answer *share, struct fetched *out) {
+    struct ctl_receipt *receipt = &out->receipt;
+    const enum ctl_exit code = open_and_save(f, share, out, receipt->proof);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    receipt->node = f->node;
+    receipt->version_id = ctl_node_version(f->nodes, f->node);
+    text_copy(f->custodian->recipient, receipt->recipient, sizeof(receipt->recipient));
+    memcpy(receipt->hash, share_text_secret(&out->text), sizeof(receipt->hash));
+    return confirm(f->nodes, receipt, 0);
 }
 
 static void request_pending(const struct fetching *f, struct ctl_answer *answer) {
@@ -492,6 +511,16 @@ static enum ctl_exit tell(const struct fetching *f) {
     return CTL_DONE;
 }
 
+static enum ctl_exit write_receipt(const struct fetching *f, struct ctl_receipt *out) {
+    const struct ctl_successor successor = { f->node, &f->current.text, &f->current.lineage };
+    json_auto_t *ancestors = ctl_successor_list_ancestors(&successor, f->dir);
+    *out = f->current.receipt;
+    out->obsolete = f->pending.text.count == 0 && json_array_size(ancestors) > 0
+                        ? list_obsolete(f, &out->keep)
+                        : json_array();
+    return ancestors == NULL || out->obsolete == NULL ? ctl_json_print(NULL) : CTL_DONE;
+}
+
 /* ---- The command ---- */
 
 /* On success, sets f->node and f->custodian, and the answer has a message. */
@@ -556,11 +585,12 @@ static enum ctl_exit fetch(struct fetching *f) {
     }
     code = keep(f, share, &f->current);
     code = code == CTL_DONE && share->pending_generation != 0 ? fetch_pending(f) : code;
-    code = code == CTL_DONE ? confirm_anchor(f) : code;
-    return code == CTL_DONE ? tell(f) : code;
+    return code == CTL_DONE ? confirm_anchor(f) : code;
 }
 
-enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes) {
+/* Prints the result if receipt is NULL. */
+static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes,
+                         struct ctl_receipt *receipt) {
     AUTO(ctl_key_close) struct ctl_key key = { 0 };
     if (o->out == NULL) {
         ctl_complain("recovery fetch needs a directory for the share: --out DIR.");
@@ -579,6 +609,18 @@ enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *
     code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &key, f->dir) : code;
     code = code == CTL_DONE ? ctl_recovery_ask(o, nodes) : code;
     code = code == CTL_DONE ? fetch(f) : code;
+    if (code == CTL_DONE) {
+        code = receipt == NULL ? tell(f) : write_receipt(f, receipt);
+    }
     free(f);
     return code;
+}
+
+enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes) {
+    return run(o, nodes, NULL);
+}
+
+enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                         struct ctl_receipt *receipt) {
+    return run(o, nodes, receipt);
 }

@@ -6,6 +6,10 @@
 
 #include <stdio.h>
 
+#include <jansson.h>
+
+#include "crypto/age.h"
+#include "crypto/sha256.h"
 #include "formats/share_text.h"
 #include "novakmsctl/common/nodes.h"
 
@@ -14,6 +18,25 @@ enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *
 enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
+
+/* What a fetch has saved. */
+struct ctl_receipt {
+    struct ctl_node *node; /* It has supplied the share. Borrowed until the nodes are closed. */
+    uint64_t version_id;   /* That node's. */
+    char recipient[AGE_RECIPIENT_TEXT_BYTES];
+    uint8_t proof[SHA256_BYTES]; /* As in ConfirmShareRequest, like the hash. */
+    uint8_t hash[GENERATION_HASH_BYTES];
+    json_t *obsolete;   /* The paths of the shares to destroy. The caller owns the array. */
+    struct status keep; /* Unless it is OK, it completes "Keep your older shares ...". */
+};
+/* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result. */
+enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                         struct ctl_receipt *receipt);
+/* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count. */
+enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                         const char *dir);
+/* Tells the receipt's node that the custodian is ready for its version. Its challenge lasts five minutes. */
+enum ctl_exit ctl_recovery_report_ready(struct ctl_nodes *nodes, struct ctl_receipt *receipt);
 
 /* Opens the nodes that the options name, unless they are open, and queries them. Fails if none
  * responds. */

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes the settings of custodian sync (settings.h). */
+#include "novakmsctl/commands/custodian/settings.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/json.h"
+#include "novakmsctl/commands/recovery/share_file.h"
+#include "novakmsctl/common/output.h"
+
+#define FILE_BYTES_MAX 12288
+#define SUFFIX ".sync"
+
+static enum ctl_exit find_cluster(struct ctl_settings *settings, struct ctl_options *o) {
+    struct ctl_anchor_survey survey;
+    if (o->where.registry == NULL && o->where.kms_app_id == 0 && o->where.chain_id == 0) {
+        if (!ctl_anchor_survey(o, &survey)) {
+            return CTL_OTHER;
+        }
+        if (survey.set_count == 1) {
+            o->where.registry = wallet_format(&survey.last_set.app_registry, settings->registry);
+            o->where.kms_app_id = survey.last_set.kms_app_id;
+            o->where.chain_id = survey.last_set.chain_id;
+        }
+    }
+    const struct ctl_cluster cluster = ctl_cluster_of_options(o);
+    if (cluster.kms_app_id == 0) {
+        ctl_complain("set your anchor first, with `novakmsctl anchor add`. If you have anchors for "
+                     "several clusters, add --registry 0x... and --kms-app-id N.");
+        return CTL_USAGE;
+    }
+    if (!ctl_anchor_path(o, &cluster, settings->path)) {
+        return CTL_OTHER;
+    }
+    const size_t len = strlen(settings->path);
+    if (len == 0 || len + sizeof(SUFFIX) > PATH_MAX) {
+        ctl_complain("there is no place for your anchor and settings: give --anchor-dir DIR.");
+        return CTL_USAGE;
+    }
+    memcpy(settings->path + len, SUFFIX, sizeof(SUFFIX));
+    return CTL_DONE;
+}
+
+static const char *saved_text(const struct ctl_settings *settings, const char *name) {
+    return json_string_value(json_object_get(settings->saved, name));
+}
+
+static bool read_file(struct ctl_settings *settings) {
+    uint8_t bytes[FILE_BYTES_MAX];
+    char error[JSON_ERROR_BYTES];
+    struct writer buffer = { bytes, 0, sizeof(bytes) };
+    struct span text = SPAN_EMPTY;
+    struct status why = { 0 };
+    struct stat info;
+    if (lstat(settings->path, &info) != 0 && errno == ENOENT) {
+        return true;
+    }
+    if (file_read_text(settings->path, &buffer, &text, &why).err != E_OK ||
+        json_parse(text, sizeof(bytes), &settings->saved, error).err != E_OK ||
+        saved_text(settings, "identity") == NULL || saved_text(settings, "out") == NULL ||
+        saved_text(settings, "rpc_url") == NULL) {
+        ctl_complain("your settings %s cannot be read. Move that file away, and give --identity, "
+                     "--out and --rpc-url again.",
+                     settings->path);
+        return false;
+    }
+    return true;
+}
+
+enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_options *o) {
+    const enum ctl_exit code = find_cluster(settings, o);
+    if (code != CTL_DONE || !read_file(settings)) {
+        return code != CTL_DONE ? code : CTL_OTHER;
+    }
+    if (o->where.identity == NULL) {
+        o->where.identity = saved_text(settings, "identity");
+        o->recipient = o->recipient != NULL ? o->recipient : saved_text(settings, "recipient");
+    }
+    if (o->where.rpc_url == NULL || o->cluster.names_rpc_url) {
+        o->where.rpc_url = saved_text(settings, "rpc_url");
+        o->cluster.names_rpc_url = false;
+    }
+    if (o->out == NULL) {
+        o->out = saved_text(settings, "out");
+        /* A new folder in the place of an unmounted medium would pass for the custodian's copy. */
+        if (o->out != NULL && !ctl_share_is_folder(o->out)) {
+            ctl_complain("your folder %s is missing. Bring it back, or name another with --out.",
+                         o->out);
+            return CTL_OTHER;
+        }
+    }
+    if (o->where.identity == NULL || o->out == NULL || o->where.rpc_url == NULL) {
+        ctl_complain("until it has succeeded once, custodian sync needs --identity KEY, --out DIR, "
+                     "and --rpc-url with a server of your own choice.");
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+/* A later run may start in another directory. Symbolic links stay as they are. */
+static json_t *absolute(const char *text) {
+    char buffer[PATH_MAX];
+    char dir[PATH_MAX];
+    const char *path = ctl_path(text, buffer);
+    if (path[0] == '/') {
+        return json_string(path);
+    }
+    return getcwd(dir, sizeof(dir)) == NULL ? NULL : json_sprintf("%s/%s", dir, path);
+}
+
+bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_options *o) {
+    json_auto_t *now =
+        json_pack("{s:o,s:s*,s:o,s:s}", "identity", absolute(o->where.identity), "recipient",
+                  o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url);
+    if (json_equal(now, settings->saved)) {
+        return true;
+    }
+    char *text = now == NULL ? NULL : json_dumps(now, JSON_INDENT(1));
+    const bool is_saved = text != NULL && file_replace(settings->path, span_str(text)).err == E_OK;
+    if (!is_saved) {
+        ctl_complain("your settings could not be written to %s: %s.", settings->path,
+                     text == NULL ? "a path is not valid UTF-8" : strerror(errno));
+    }
+    ctl_free(text);
+    return is_saved;
+}
+
+void ctl_settings_close(struct ctl_settings *settings) {
+    json_decref(settings->saved);
+    settings->saved = NULL;
+}

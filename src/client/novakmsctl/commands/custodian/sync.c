@@ -1,0 +1,342 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Does a custodian's routine work with the code of anchor remove, recovery fetch and recovery check, and tells the
+ * cluster the result. It adds nothing to the anchor, sends no share, and deletes no file. */
+#include "novakmsctl/commands/custodian/sync.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "novakmsctl/commands/custodian/settings.h"
+#include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
+#include "registry/chain_inventory.h"
+
+#define PAUSE_S_MAX 30u
+#define WAIT_MS_MAX (30ull * 86400 * 1000)
+/* A failure is retried this often while nothing changes, because each try may ask for a passphrase. */
+#define RETRY_COUNT_MAX 5u
+#define LINE_BYTES 512
+#define SAY(s, ...) (void)snprintf((s)->line, sizeof((s)->line), __VA_ARGS__)
+
+/* What a waiting run watches. It needs no key. */
+struct progress {
+    uint64_t version_id;    /* The newest of the accepted nodes that serve; 0 if none does. */
+    uint64_t unaccepted_id; /* The newest version with an instance, if the anchor lacks its code. */
+    uint64_t live_count;    /* The anchor's entries that a version has which is not revoked. */
+    uint64_t generation;
+    uint64_t pending;
+    uint64_t has_threshold;
+    uint64_t needs_shares;
+};
+
+/* One run. Too large for the stack. */
+struct sync {
+    struct ctl_options options;
+    struct ctl_settings settings;
+    struct ctl_nodes *nodes;
+    struct chain_inventory inventory;
+    struct progress progress;
+    struct ctl_receipt receipt;
+    json_t *dropped;
+    bool is_ready;
+    bool needs_decision;
+    char line[LINE_BYTES]; /* The last line of the output. */
+};
+
+static void sync_close(struct sync **s) {
+    if (*s != NULL) {
+        ctl_settings_close(&(*s)->settings);
+        json_decref((*s)->receipt.obsolete);
+        json_decref((*s)->dropped);
+        free(*s);
+    }
+}
+
+/* ---- The chain and the anchor ---- */
+
+static RC read_inventory(struct sync *s, struct status *why) {
+    const struct ctl_options *o = &s->options;
+    const struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
+                                            .chain_id = o->trust->cluster.chain_id,
+                                            .nova_app_registry = o->trust->cluster.app_registry,
+                                            .members_only = true,
+                                            .kms_app_id = o->trust->cluster.kms_app_id,
+                                            .timeout_ms = o->where.timeout_ms };
+    AUTO(chain_close) struct chain *chain = NULL;
+    TRY(chain_init(&chain, &cfg, why));
+    return chain_read_inventory(chain, &s->inventory, why);
+}
+
+enum standing { NOT_ENROLLED, RETIRED, LIVE };
+
+/* Several versions can have the same code. A revocation with active instances may be a mistake, and be undone. */
+static enum standing standing_of(const struct chain_inventory *inventory, const uint8_t *code) {
+    enum standing standing = NOT_ENROLLED;
+    for (uint64_t id = 1; standing != LIVE && id <= inventory->app.latest_version_id; id++) {
+        const struct abi_version *version = &inventory->versions[id - 1];
+        if (!span_equal((struct span){ version->code_measurement.bytes, ABI_WORD_BYTES },
+                        (struct span){ code, ATTESTATION_MEASUREMENT_BYTES })) {
+            continue;
+        }
+        standing = version->status == AUTH_VERSION_REVOKED ? RETIRED : LIVE;
+        for (size_t i = 0; i < inventory->active.count; i++) {
+            standing = inventory->active.at[i].version_id == id ? LIVE : standing;
+        }
+    }
+    return standing;
+}
+
+static enum ctl_exit drop_revoked(struct sync *s) {
+    struct ctl_trust *trust = s->options.trust;
+    struct ctl_anchor_change change = { .kind = CTL_ANCHOR_REMOVE };
+    for (size_t i = 0; i < trust->accepted.count; i++) {
+        const enum standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
+        s->progress.live_count += standing == LIVE ? 1 : 0;
+        if (standing == RETIRED) {
+            memcpy(change.measurements.at[change.measurements.count++], trust->accepted.at[i],
+                   ATTESTATION_MEASUREMENT_BYTES);
+        }
+    }
+    if (change.measurements.count > 0 &&
+        !ctl_anchor_change(&s->options, &trust->cluster, &change, &trust->anchor)) {
+        return CTL_OTHER;
+    }
+    trust->accepted = trust->anchor.accepted;
+    for (size_t i = 0; i < change.measurements.count; i++) {
+        char hex[3 + 2 * ATTESTATION_MEASUREMENT_BYTES];
+        (void)ctl_hex_text(
+            (struct span){ change.measurements.at[i], ATTESTATION_MEASUREMENT_BYTES }, hex);
+        if (!s->options.json) {
+            printf("The revoked code %s is removed from your anchor.\n", hex);
+        }
+        if (json_array_append_new(s->dropped, json_string(hex)) != 0) {
+            return ctl_json_print(NULL);
+        }
+    }
+    return CTL_DONE;
+}
+
+/* ---- The cluster ---- */
+
+static void note_node(struct sync *s, const struct ctl_node *node) {
+    struct progress *p = &s->progress;
+    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(node);
+    const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
+    const uint64_t version_id = ctl_node_version(s->nodes, node);
+    uint32_t count = 0;
+    if (state == NULL || ctl_node_status(node) == NULL) {
+        return;
+    }
+    p->needs_shares = p->needs_shares != 0 || state->is_waiting || generations->missing != 0;
+    if (!ctl_node_status(node)->serving || version_id < p->version_id) {
+        return;
+    }
+    for (size_t i = 0; i < state->n_custodians; i++) {
+        count += state->custodians[i]->has_fetched ? 1 : 0;
+    }
+    p->version_id = version_id;
+    p->generation = generations->newest > p->generation ? generations->newest : p->generation;
+    p->pending = generations->pending > p->pending ? generations->pending : p->pending;
+    p->has_threshold = count >= state->needed;
+}
+
+static void note_unaccepted(struct sync *s) {
+    uint64_t newest_id = 0;
+    for (size_t i = 0; i < s->inventory.active.count; i++) {
+        const uint64_t id = s->inventory.active.at[i].version_id;
+        newest_id = s->inventory.is_member[i] && id > newest_id ? id : newest_id;
+    }
+    if (newest_id != 0 &&
+        !client_measurements_have(&s->options.trust->accepted,
+                                  s->inventory.versions[newest_id - 1].code_measurement.bytes)) {
+        s->progress.unaccepted_id = newest_id;
+    }
+}
+
+/* Updates the anchor, and fills s->progress. */
+static enum ctl_exit look(struct sync *s) {
+    const struct ctl_options *o = &s->options;
+    struct status why = { 0 };
+    s->progress = (struct progress){ 0 };
+    enum ctl_exit code = ctl_trust_decide(o);
+    if (code == CTL_DONE && o->trust->source != CTL_TRUST_ANCHOR) {
+        ctl_complain("custodian sync trusts only your anchor: set it with `novakmsctl anchor add`, "
+                     "and leave out --measurement and its variable.");
+        code = CTL_USAGE;
+    }
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct rc rc = read_inventory(s, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain("the registry cannot be read: %s", why.text);
+        return CTL_UNAVAILABLE;
+    }
+    code = drop_revoked(s);
+    note_unaccepted(s);
+    ctl_nodes_close(s->nodes);
+    code = code == CTL_DONE ? ctl_nodes_open(s->nodes, o) : code;
+    if (code == CTL_DONE) {
+        ctl_nodes_ask(o, s->nodes);
+    }
+    for (size_t i = 0; i < s->nodes->count; i++) {
+        note_node(s, &s->nodes->at[i]);
+    }
+    return code;
+}
+
+/* ---- The work ---- */
+
+static enum ctl_exit fetch_and_check(struct sync *s) {
+    const struct ctl_options *o = &s->options;
+    json_decref(s->receipt.obsolete);
+    s->receipt = (struct ctl_receipt){ 0 };
+    enum ctl_exit code = ctl_recovery_fetch_quietly(o, s->nodes, &s->receipt);
+    code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
+    code = code == CTL_DONE ? ctl_recovery_check_quietly(o, s->nodes, o->out) : code;
+    code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
+    s->is_ready = code == CTL_DONE;
+    return code;
+}
+
+/* Words the most urgent decision. The registry's measurement is never shown, because it is no evidence. */
+static void conclude(struct sync *s) {
+    const struct progress *p = &s->progress;
+    const size_t obsolete_count = s->is_ready ? json_array_size(s->receipt.obsolete) : 0;
+    s->needs_decision = true;
+    if (p->needs_shares != 0 && p->version_id == 0) {
+        SAY(s, "Decide: the nodes ask for shares. If the operator confirms the loss, submit yours "
+               "with `novakmsctl recovery give`.");
+    } else if (p->unaccepted_id != 0) {
+        SAY(s,
+            "Decide: version %" PRIu64 " has instances, and you have not accepted its code. If you "
+            "have verified it, run `novakmsctl %s 0xMEASUREMENT`.",
+            p->unaccepted_id, ctl_recovery_has_approval(s->nodes) ? "approve" : "anchor add");
+    } else if (obsolete_count > 0) {
+        SAY(s, "Decide: destroy the obsolete shares above, with all their copies, once you have a "
+               "second copy of this folder.");
+    } else {
+        s->needs_decision = false;
+        SAY(s, "%s", s->is_ready ? "Nothing to do." : "");
+    }
+}
+
+/* Returns what is in progress, or NULL. */
+static const char *awaited(const struct sync *s) {
+    const struct progress *p = &s->progress;
+    if (p->unaccepted_id != 0 || (p->needs_shares != 0 && p->version_id == 0)) {
+        return NULL;
+    }
+    if (p->pending != 0) {
+        return "the end of the rotation";
+    }
+    if (p->version_id == 0) {
+        return p->live_count > 0 ? "a node of the code that you accept" : NULL;
+    }
+    if (p->live_count > 1) {
+        return "the end of the upgrade, which is the revocation of the other version";
+    }
+    return s->is_ready && s->receipt.keep.code != STATUS_OK
+               ? "the confirmation of the new generation"
+               : NULL;
+}
+
+static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
+    const json_t *obsolete = s->is_ready ? s->receipt.obsolete : NULL;
+    if (s->line[0] == '\0') {
+        return code;
+    }
+    if (s->options.json) {
+        code = ctl_json_print(json_pack(
+            "{s:b,s:s?,s:s?,s:O,s:o}", "is_ready", s->is_ready, "decision",
+            s->needs_decision ? s->line : NULL, "in_progress", awaited(s), "dropped", s->dropped,
+            "obsolete", obsolete == NULL ? json_array() : json_deep_copy(obsolete)));
+        return code == CTL_DONE && s->needs_decision ? CTL_OTHER : code;
+    }
+    if (s->is_ready) {
+        printf("Your share is saved and checked, for version %" PRIu64 ".\n",
+               s->receipt.version_id);
+    }
+    if (s->is_ready && s->receipt.keep.code != STATUS_OK) {
+        printf("Keep your older shares ");
+        ctl_print_text(stdout, s->receipt.keep.text);
+        printf(".\n");
+    }
+    for (size_t i = 0; i < json_array_size(obsolete); i++) {
+        printf("%s    ", i == 0 ? "These shares are obsolete:\n" : "");
+        ctl_print_text(stdout, json_string_value(json_array_get(obsolete, i)));
+        printf("\n");
+    }
+    if (awaited(s) != NULL) {
+        printf("Run this command again after %s.\n", awaited(s));
+    }
+    printf("%s\n", s->line);
+    return s->needs_decision ? CTL_OTHER : CTL_DONE;
+}
+
+/* Works again whenever the cluster has changed, until nothing is in progress. */
+static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
+    const uint64_t deadline_at_ms = clock_mono_ms() + WAIT_MS_MAX;
+    struct progress done = s->progress;
+    const char *shown = NULL;
+    unsigned pause_s = 0;
+    unsigned retry_count = 0;
+    while (awaited(s) != NULL && clock_mono_ms() < deadline_at_ms) {
+        if (shown != awaited(s) && !s->options.json) {
+            shown = awaited(s);
+            printf("Waiting for %s. You can interrupt this command, and repeat it later.\n", shown);
+            (void)fflush(stdout);
+        }
+        pause_s += pause_s < PAUSE_S_MAX ? 1 : 0;
+        (void)sleep(pause_s);
+        const enum ctl_exit looked = look(s);
+        if (looked == CTL_UNAVAILABLE) {
+            s->progress = done;
+            continue;
+        }
+        const bool is_changed =
+            !span_equal((struct span){ (const uint8_t *)&done, sizeof(done) },
+                        (struct span){ (const uint8_t *)&s->progress, sizeof(done) });
+        const bool is_open =
+            s->progress.version_id != 0 && (!s->is_ready || s->receipt.keep.code != STATUS_OK);
+        retry_count = is_changed ? 0 : retry_count + (is_open ? 1 : 0);
+        if (looked != CTL_DONE || retry_count > RETRY_COUNT_MAX) {
+            s->is_ready = s->is_ready && looked == CTL_DONE;
+            return looked != CTL_DONE ? looked : code;
+        }
+        pause_s = is_changed ? 0 : pause_s;
+        done = s->progress;
+        code = is_changed || is_open ? fetch_and_check(s) : code;
+    }
+    return code;
+}
+
+enum ctl_exit ctl_custodian_sync(const struct ctl_options *given, struct ctl_nodes *nodes) {
+    AUTO(sync_close) struct sync *s = calloc(1, sizeof(*s));
+    if (s != NULL) {
+        s->dropped = json_array();
+    }
+    if (s == NULL || s->dropped == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    s->options = *given;
+    s->nodes = nodes;
+    enum ctl_exit code = ctl_settings_apply(&s->settings, &s->options);
+    code = code == CTL_DONE ? look(s) : code;
+    if (code == CTL_DONE) {
+        code = fetch_and_check(s);
+        code = given->custodian.waits && code != CTL_USAGE ? wait_for_end(s, code) : code;
+        conclude(s);
+        code = tell(s, code);
+    }
+    if (!ctl_nodes_are_late(nodes)) {
+        ctl_nodes_close(nodes); /* Their clients borrow from the settings. */
+    }
+    return code;
+}
