@@ -71,6 +71,7 @@ OPTIONS = {
     "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",
     "recovery status": f"{NODES}",
     "recovery fetch": f"{CALLER} out recipient",
+    "custodian sync": f"{CLUSTER} rpc-url measurement attestation-root identity recipient out wait",
     "recovery check": f"{CALLER} recipient",
     "recovery give": f"{CLUSTER} attestation-root chain-rpc confirm-generation identity measurement "
                      "recipient skip-attestation switch-branch text without-text yes",

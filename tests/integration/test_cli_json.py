@@ -20,6 +20,7 @@ ARGUMENTS = {
     "whoami": "", "status": "", "nodes": "", "identity": "new taker.key", "certificate": "--out tls",
     "backup": "backup", "delete": "key", "restore": "backup --app-id 1001 --yes",
     "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",
+    "custodian sync": "--identity age.key --out shares",
     "recovery fetch": "--identity age.key --out shares", "recovery check": "shares --identity age.key",
     "recovery give": "shares/share-1.age --identity age.key", "recovery resume": "",
     "request show": "request", "request sign": "request --identity taker.key --yes",
@@ -38,7 +39,7 @@ OFFLINE = {"request show", "request sign", "verify-statement", "anchor"}
 # app init is offline too, but fails when it is repeated.
 OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
-NEED_A_CHAIN = {"recovery check",
+NEED_A_CHAIN = {"recovery check", "custodian sync",
                 "cluster init", "approve", "verify", "recovery give", "recovery resume"}
 NEED_A_CHAIN |= {"doctor", "upgrade", "recover"}  # test_doctor.py
 NEED_A_CHAIN |= {"app pin", "app check"}  # test_cli_app.py

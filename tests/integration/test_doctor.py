@@ -114,7 +114,8 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
 def test_a_healthy_cluster_has_only_advice(operator: Operator) -> None:
     operator.await_health()
     said = json.loads(operator.type(DOCTOR + " --json"))
-    assert {item["id"] for item in said["advice"]} == {"tee-key-optional", "owner-is-key"}
+    assert {item["id"] for item in said["advice"]} == {
+        "custodian-not-synced", "tee-key-optional", "owner-is-key"}
     assert "checklist" in [item["id"] for item in said["not_checked"]]
     operator.type("novakmsctl doctor --nodes 4", 1)
     operator.type("novakmsctl doctor --kms-app-id 77777", 3)

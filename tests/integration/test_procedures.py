@@ -58,7 +58,7 @@ class Reader(LightDevnet):
     def reading(self, page: str) -> Iterator[None]:
         assert list(LIMITS)[self.pages_done] == page, "the previous page must pass first"
         self.left = [entry for entry in commands(page) if not entry[1].startswith(NOT_RUN)]
-        self.typed = Counter(operator=sum(who == "operator" for who, _ in commands(page)))
+        self.typed = Counter(who for who, _ in commands(page) if who == "operator")
         self.batch_count = 0
         yield
         assert self.left == []

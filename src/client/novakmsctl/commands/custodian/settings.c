@@ -14,7 +14,8 @@
 #include "novakmsctl/common/output.h"
 
 #define FILE_BYTES_MAX 12288
-#define SUFFIX ".sync"
+/* Before the anchor's name. The file is hidden, so that it is not taken for a renamed anchor. */
+#define PREFIX ".sync-"
 
 static enum ctl_exit find_cluster(struct ctl_settings *settings, struct ctl_options *o) {
     struct ctl_anchor_survey survey;
@@ -38,11 +39,13 @@ static enum ctl_exit find_cluster(struct ctl_settings *settings, struct ctl_opti
         return CTL_OTHER;
     }
     const size_t len = strlen(settings->path);
-    if (len == 0 || len + sizeof(SUFFIX) > PATH_MAX) {
+    if (len == 0 || len + sizeof(PREFIX) > PATH_MAX) {
         ctl_complain("there is no place for your anchor and settings: give --anchor-dir DIR.");
         return CTL_USAGE;
     }
-    memcpy(settings->path + len, SUFFIX, sizeof(SUFFIX));
+    char *name = strrchr(settings->path, '/') + 1;
+    memmove(name + sizeof(PREFIX) - 1, name, strlen(name) + 1);
+    memcpy(name, PREFIX, sizeof(PREFIX) - 1);
     return CTL_DONE;
 }
 
