@@ -13,7 +13,7 @@ from sdk_transport import STATUS_CODES, TABLE
 
 RESPONSE, CANCEL, PING, GOAWAY = 2, 3, 4, 5  # The kinds of a FrameHeader.
 # These SDKs share a connection among calls, send cancel frames, and repeat a call where that is safe.
-MULTIPLEXING = ["go"]
+MULTIPLEXING = ["go", "typescript"]
 SDKS = ["python", "asyncio", *MULTIPLEXING]
 ATTEMPTS_MAX = 5
 

@@ -55,8 +55,7 @@ struct ctl_cluster_source {
     const char *path;
     const struct ctl_cluster_file *file; /* Static memory. NULL: no file is in use. */
     bool names_cluster;                  /* The user's own options do not name this cluster. */
-    bool
-        names_rpc_url; /* where.rpc_url is the file's: its list, until ctl_run has chosen a server. */
+    bool names_rpc_url; /* where.rpc_url is the file's list, or the server chosen from it. */
 };
 
 struct ctl_options;
