@@ -7,6 +7,7 @@ import itertools
 import json
 import re
 import shlex
+import shutil
 import subprocess
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -276,6 +277,8 @@ def test_upgrade(reader: Reader) -> None:
             assert "novakmsctl approve" in asked and reader.values["0xNEW"] not in asked
             assert reader.values["0xNEW"] not in reader.run("novakmsctl anchor", FIRST[0])
             reader.custodians(FIRST)  # approve
+            late = reader.dir / "late"
+            shutil.copytree(next((reader.home.parent / "custodian-1").rglob("anchors")), late)
             printed = custodians.enter_context(reader.syncing(FIRST, "Nothing to do."))
             reader.await_new_nodes()
             reader.type()
@@ -297,6 +300,13 @@ def test_upgrade(reader: Reader) -> None:
     assert all(reader.values["0xOLD"] in text for text in printed.values())
     assert reader.run("novakmsctl anchor", FIRST[0]).split("accepts")[1].split()[:2] == [
         reader.values["0xNEW"], "This"]
+    # With the old nodes gone, only the new code says that it was admitted. The revoked entry is the last.
+    assert "will lapse" in reader.run(f"{SYNC} --anchor-dir {late}", FIRST[0], status=1).splitlines()[-1]
+    kept, = (path.read_text() for path in late.glob("[0-9]*"))
+    assert f"{reader.values['0xOLD']}\n{reader.values['0xNEW']} until" in kept
+    reader.run(f"novakmsctl recovery fetch --identity key.txt --out shares --anchor-dir {late}r "
+               f"--measurement {reader.values['0xNEW']}", FIRST[0])
+    assert not late.with_name("later").exists()
     assert reader.typed.total() <= 18 and max(reader.typed[number] for number in FIRST) <= 2
     assert reader.batch_count == 2
 
@@ -346,6 +356,7 @@ def test_a_lost_majority_can_become_a_total_loss_once_both_ways_back_are_checked
     for node in reader.nodes[-2:]:
         reader.kill(node)
     gone, = re.findall(r"--gone [\d,]+", reader.until("novakmsctl recover --once", "majority-lost"))
+    assert reader.run(SYNC, SECOND[0]).endswith("Nothing to do.\n")  # The offer needs recent reports.
     offered = reader.until(f"novakmsctl recover --once {gone}", "--give-up")
     line, = re.findall(r"novakmsctl recover .*--give-up.*", offered)
     with subprocess.Popen(**reader.terminal(line)) as process:

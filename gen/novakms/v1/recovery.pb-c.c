@@ -682,7 +682,7 @@ void   novakms__v1__resume_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__resume_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[8] =
+static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[9] =
 {
   {
     "number",
@@ -780,6 +780,18 @@ static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "ready_age_s",
+    71,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Custodian, ready_age_s),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__custodian__field_indices_by_name[] = {
   3,   /* field[3] = has_fetched */
@@ -787,6 +799,7 @@ static const unsigned novakms__v1__custodian__field_indices_by_name[] = {
   4,   /* field[4] = has_given */
   2,   /* field[2] = name */
   0,   /* field[0] = number */
+  8,   /* field[8] = ready_age_s */
   7,   /* field[7] = ready_version */
   1,   /* field[1] = recipient */
   5,   /* field[5] = was_wrong */
@@ -796,7 +809,7 @@ static const ProtobufCIntRange novakms__v1__custodian__number_ranges[3 + 1] =
   { 1, 0 },
   { 30, 6 },
   { 70, 7 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
 {
@@ -806,7 +819,7 @@ const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
   "Novakms__V1__Custodian",
   "novakms.v1",
   sizeof(Novakms__V1__Custodian),
-  8,
+  9,
   novakms__v1__custodian__field_descriptors,
   novakms__v1__custodian__field_indices_by_name,
   3,  novakms__v1__custodian__number_ranges,

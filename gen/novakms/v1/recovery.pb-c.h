@@ -69,10 +69,14 @@ struct  Novakms__V1__Custodian
    * The last `ready_version` of the custodian's ConfirmShare, or 0.
    */
   uint64_t ready_version;
+  /*
+   * The time since that call.
+   */
+  uint64_t ready_age_s;
 };
 #define NOVAKMS__V1__CUSTODIAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__custodian__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__GetRecoveryRequest

@@ -28,11 +28,14 @@ void guard_see(struct guard_seen *seen, const Novakms__V1__KeyInfo *record) {
     if (record->enabled_unix_ms > seen->known_unix_ms) {
         *seen = (struct guard_seen){ disabled, record->enabled_unix_ms };
     }
-    if (disabled > 0 && disabled >= seen->disabled_version) {
-        seen->disabled_version = disabled;
-        if (record->disabled_unix_ms > seen->known_unix_ms) {
-            seen->known_unix_ms = record->disabled_unix_ms;
-        }
+    if (disabled > 0) {
+        /* Nodes of 0.3.0 do not date a disable, but it cannot precede its record. */
+        const uint64_t unix_ms = record->disabled_unix_ms == 0 && record->created_unix_ms > 0
+                                     ? record->created_unix_ms - 1
+                                     : record->disabled_unix_ms;
+        seen->known_unix_ms = unix_ms > seen->known_unix_ms ? unix_ms : seen->known_unix_ms;
+        seen->disabled_version =
+            disabled > seen->disabled_version ? disabled : seen->disabled_version;
     }
 }
 

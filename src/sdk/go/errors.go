@@ -42,7 +42,8 @@ const (
 var (
 	ErrNotFound      error = &Error{Code: codes.NotFound, Message: "the key holds no value"}
 	ErrAlreadyExists error = &Error{Code: codes.AlreadyExists, Message: "the key holds a value"}
-	// ErrConditionFailed matches every failed condition, ErrAlreadyExists included. Nothing was written.
+	// ErrConditionFailed matches every failed condition, ErrAlreadyExists included. Nothing was written,
+	// unless the error has MaybeExecuted.
 	ErrConditionFailed error = &Error{Code: codes.FailedPrecondition, kind: conditionFailed,
 		Message: "the condition does not hold"}
 	// ErrLockLost means that another holder may have acquired the lock.

@@ -109,6 +109,18 @@ check("responses may come in any order, and in pieces", async (kms, accept) => {
   assert.equal((await peer.read("ping")).token, 7n);
 });
 
+check("a call that starts just before close() completes", async (kms, accept) => {
+  const first = kms.get("a");
+  const peer = await accept();
+  peer.socket.write(response(await peer.read(), "a"));
+  await first;
+  const last = kms.get("b");
+  await Promise.resolve();
+  kms.close();
+  peer.socket.write(response(await peer.read(), "b"));
+  assert.equal(String(await last), "b");
+});
+
 check("a cancellation or a deadline ends only its own call", async (kms, accept) => {
   const controller = new AbortController();
   const other = kms.get("k");

@@ -450,6 +450,11 @@ bool ctl_anchor_change(const struct ctl_options *o, const struct ctl_cluster *cl
         ctl_complain("the anchors' directory %s does not exist. " TILDE_ADVICE, path);
         return false;
     }
+    if (change->kind != CTL_ANCHOR_ADD && o->anchor_dir != NULL && is_absent(path)) {
+        /* A new directory would hide from later commands that the real one is missing. */
+        ctl_complain("the anchors' directory %s does not exist. Correct the path.", path);
+        return false;
+    }
     const int fd = lock_directory(path);
     if (fd < 0) {
         ctl_complain("the directory %s could not be made: %s. Give another --anchor-dir.", path,

@@ -125,33 +125,30 @@ static struct span ready_key(const struct marks *marks, uint32_t idx, char key[s
     return span_str(key);
 }
 
-static uint64_t read_ready(const struct marks *marks, uint32_t idx) {
+struct marks_ready marks_read_ready(const struct marks *marks, uint32_t number) {
     const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
     char key[KEY_BYTES];
     struct span value = SPAN_EMPTY;
     uint64_t version_id = 0;
+    uint64_t unix_ms = 0;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, ARENA_BYTES_MAX);
-    const bool is_read =
-        service_own_get(&own, ready_key(marks, idx, key), &arena, &value).err == E_OK &&
-        read_u64(&(struct reader){ value.ptr, value.len }, &version_id).err == E_OK;
-    return is_read ? version_id : 0;
-}
-
-void marks_read_ready(const struct marks *marks, uint64_t versions[static CUSTODIAN_COUNT_MAX]) {
-    for (uint32_t i = 0; i < marks->custodians->count; i++) {
-        versions[i] = read_ready(marks, i);
+    const struct rc rc = service_own_get(&own, ready_key(marks, number - 1, key), &arena, &value);
+    struct reader r = { value.ptr, value.len };
+    if (rc.err != E_OK || read_u64(&r, &version_id).err != E_OK ||
+        read_u64(&r, &unix_ms).err != E_OK) {
+        return (struct marks_ready){ 0 };
     }
+    const uint64_t age_ms = marks->now_unix_ms > unix_ms ? marks->now_unix_ms - unix_ms : 0;
+    return (struct marks_ready){ version_id, age_ms / 1000 };
 }
 
 RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id) {
     const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
     char key[KEY_BYTES];
-    uint8_t value[8];
+    uint8_t value[16];
     struct writer w = { value, 0, sizeof(value) };
-    if (read_ready(marks, number - 1) == version_id) {
-        return OK;
-    }
     TRY(write_u64(&w, version_id));
+    TRY(write_u64(&w, marks->now_unix_ms));
     return service_own_put(&own, ready_key(marks, number - 1, key), writer_span(&w));
 }

@@ -25,7 +25,11 @@ RC marks_set(const struct marks *marks, uint32_t number);
 /* Returns true if somebody who is not on the list has a mark of this secret, from another list. */
 bool marks_have_former(const struct marks *marks);
 
-/* Writes the enrolled version for which each custodian has last reported that they are ready, or 0. */
-void marks_read_ready(const struct marks *marks, uint64_t versions[static CUSTODIAN_COUNT_MAX]);
-/* Records that version for custodian `number` (from 1). Returns the errors of service_own_put. */
+/* A custodian's last report that they are ready. Zero: there is none. */
+struct marks_ready {
+    uint64_t version_id; /* An enrolled version. */
+    uint64_t age_s;
+};
+/* Reads and writes the report of custodian `number` (from 1). The write returns the errors of service_own_put. */
+struct marks_ready marks_read_ready(const struct marks *marks, uint32_t number);
 RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id);

@@ -286,7 +286,9 @@ static void view_marks(const struct recovery *r, uint64_t now_ms, struct recover
                            .hash = now->newest_hash };
     out->fetched = marks_read(&marks);
     out->has_former_custodian = marks_have_former(&marks);
-    marks_read_ready(&marks, out->ready_versions);
+    for (uint32_t i = 0; i < marks.custodians->count; i++) {
+        out->ready[i] = marks_read_ready(&marks, i + 1);
+    }
     marks.generation = now->pending;
     marks.hash = now->pending_hash;
     out->fetched_pending = now->pending == 0 ? 0 : marks_read(&marks);

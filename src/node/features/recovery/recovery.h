@@ -9,6 +9,7 @@
 #pragma once
 
 #include "dispatch/call.h"
+#include "features/recovery/marks.h"
 #include "keys/shares.h"
 #include "registry/service.h"
 #include "state/status.h"
@@ -106,7 +107,7 @@ struct recovery_view {
     uint32_t fetched_pending; /* The same for the pending generation. */
     uint32_t given;           /* Bit i: custodian i + 1 has submitted a share to this node. */
     uint32_t wrong;           /* Bit i: that share does not fit, or was refused. */
-    uint64_t ready_versions[CUSTODIAN_COUNT_MAX]; /* These three as in recovery.proto. */
+    struct marks_ready ready[CUSTODIAN_COUNT_MAX]; /* These three as in recovery.proto. */
     bool has_former_custodian;
     bool is_recovered;
     bool is_waiting;

@@ -51,7 +51,8 @@ static void list_custodians(const struct recovery_view *view, struct listing *ou
         message->has_fetched_pending = (view->fetched_pending >> i & 1U) != 0;
         message->has_given = (view->given >> i & 1U) != 0;
         message->was_wrong = (view->wrong >> i & 1U) != 0;
-        message->ready_version = view->ready_versions[i];
+        message->ready_version = view->ready[i].version_id;
+        message->ready_age_s = view->ready[i].age_s;
         out->list[i] = message;
     }
 }

@@ -121,6 +121,7 @@ export class Channel {
 
   /** Calls in flight still complete. */
   close(): void {
+    if (this.connections.at(-1)?.state === "open") this.flush();
     this.isClosed = true;
     while (this.queue.first) this.interrupt(this.queue.first);
     this.dialing?.abort();

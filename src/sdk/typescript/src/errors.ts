@@ -55,7 +55,7 @@ export class KmsError extends Error {
   }
 }
 
-/** The condition of a write was false: ALREADY_EXISTS or FAILED_PRECONDITION. Nothing was written. */
+/** A write's condition was false: ALREADY_EXISTS or FAILED_PRECONDITION. Nothing was written, unless `maybeExecuted`. */
 export class ConditionFailedError extends KmsError {
   constructor(
     code: Code,

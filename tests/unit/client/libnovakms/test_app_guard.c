@@ -324,15 +324,17 @@ static void test_only_a_new_enable_ends_a_disable(void **state) {
     (void)state;
     static const uint32_t steps[][4] = {
         /* The record's lowest enabled version, last enable and last disable; the version seen disabled. */
-        { 2, 0, 40, 1 }, /* A disable. */
-        { 1, 0, 0, 1 },  /* A restore. */
-        { 1, 30, 20,
-          1 }, /* The restore of a later backup, with an enable that this client has missed. */
+        { 2, 0, 40, 1 },  /* A disable. */
+        { 1, 0, 0, 1 },   /* A restore. */
+        { 1, 30, 20, 1 }, /* The restore of a backup with a missed enable. */
         { 1, 50, 20, 0 }, /* An enable. */
         { 2, 50, 55, 1 }, /* A disable. */
         { 3, 0, 58, 2 },  /* A loss, and a disable in the new record. */
         { 1, 50, 20, 2 }, /* The restore of a backup with the former enable. */
         { 2, 60, 58, 1 }, /* An enable of version 2. */
+        { 3, 60, 62, 2 }, /* A disable. */
+        { 2, 0, 70, 2 },  /* A missed enable, a loss, and a lower disable. */
+        { 1, 65, 62, 2 }, /* The restore of that enable. */
     };
     struct guard_seen key = { 0 };
     for (size_t i = 0; i < TEST_ROWS(steps); i++) {

@@ -135,6 +135,8 @@ CHANGE(disowned_voters, disowned(n); n->voter_count = 4; n->reaches.has[0] = n->
 CHANGE(disowned_third, disowned(n); three_voters(n); n->reachable_count = 2)
 CHANGE(ready, n->ready_count = 2)
 CHANGE(ready_rotating, ready(n); rotating(n))
+CHANGE(ready_foreign, ready(n); survey.is_contract_foreign = true)
+CHANGE(ready_no_pages, ready(n); no_pages(n))
 CHANGE(outdated, n->outdated[0] = 'A'; n->unsynced[0] = 'B')
 CHANGE(departed, n->verdicts[TOPIC_ROTATION_DUE] = CTL_FAILS)
 CHANGE(restored, n->verdicts[TOPIC_BACKUP_DUE] = CTL_FAILS)
@@ -191,6 +193,8 @@ static struct row {
     { RECOVER, "E", "1Wmus 1g 1g", ready, "restart custodian backup --gone" },
     { RECOVER, "E", "1Wmus 1g 1g", NULL, "refused" },
     { RECOVER, "E", "1Wmus 1g 1g", ready_rotating, "refused" },
+    { RECOVER, "E", "1Wmus 1g 1g", ready_foreign, "refused" },
+    { RECOVER, "E", "1Wmus 1g 1g", ready_no_pages, "refused" },
     { RECOVER, "D", "1Wmus 1g 1g", ready, "refused" },
     { RECOVER, "E", "1Wmus 1g 1", ready, "refused" },
     { RECOVER, "E", "1Wmus 1Wm 1g 1g 1g", ready, "refused" },

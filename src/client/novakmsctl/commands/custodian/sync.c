@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "novakms/v1/approval.pb-c.h"
 #include "novakmsctl/commands/custodian/settings.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
@@ -27,6 +28,7 @@ struct progress {
     uint64_t version_id;    /* The newest of the accepted nodes that serve; 0 if none does. */
     uint64_t unaccepted_id; /* The newest version with an instance, if the anchor lacks its code. */
     uint64_t live_count;    /* The anchor's entries that a version has which is not revoked. */
+    uint64_t approved_count;
     uint64_t generation;
     uint64_t pending;
     uint64_t has_threshold;
@@ -41,7 +43,10 @@ struct sync {
     struct chain_inventory inventory;
     struct progress progress;
     struct ctl_receipt receipt;
+    struct client_measurements
+        approved; /* Entries that lapse, and have had a threshold of approvals. */
     json_t *dropped;
+    bool lapses; /* The share's code is such an entry, but was not seen with that threshold. */
     bool is_ready;
     bool needs_decision;
     char line[LINE_BYTES]; /* The last line of the output. */
@@ -93,13 +98,19 @@ static enum standing standing_of(const struct chain_inventory *inventory, const 
 static enum ctl_exit drop_revoked(struct sync *s) {
     struct ctl_trust *trust = s->options.trust;
     struct ctl_anchor_change change = { .kind = CTL_ANCHOR_REMOVE };
+    bool has_successor = false;
     for (size_t i = 0; i < trust->accepted.count; i++) {
         const enum standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
         s->progress.live_count += standing == LIVE ? 1 : 0;
+        has_successor = has_successor ||
+                        (standing != RETIRED && !ctl_trust_lapses(trust, trust->accepted.at[i]));
         if (standing == RETIRED) {
             memcpy(change.measurements.at[change.measurements.count++], trust->accepted.at[i],
                    ATTESTATION_MEASUREMENT_BYTES);
         }
+    }
+    if (!has_successor) { /* The registry's owner must not be able to empty the anchor. */
+        return CTL_DONE;
     }
     if (change.measurements.count > 0 &&
         !ctl_anchor_change(&s->options, &trust->cluster, &change, &trust->anchor)) {
@@ -144,6 +155,30 @@ static void note_node(struct sync *s, const struct ctl_node *node) {
     p->has_threshold = count >= state->needed;
 }
 
+/* Code that lapses can claim to have joined. Only code that was accepted for good can vouch for it. */
+static void note_approvals(struct sync *s, const struct ctl_node *node) {
+    const struct ctl_trust *trust = s->options.trust;
+    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(node);
+    const Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    if (state == NULL || !state->requires_approval || s->progress.live_count < 2 ||
+        !client_measurements_have(&trust->accepted, node->measurement) ||
+        ctl_trust_lapses(trust, node->measurement)) {
+        return;
+    }
+    ctl_node_call_approval(s->nodes, node, &request.base, &answer);
+    const Novakms__V1__ListApprovalsResponse *list = (const void *)answer.message;
+    for (size_t i = 0; list != NULL && i < list->n_approvals; i++) {
+        const ProtobufCBinaryData code = list->approvals[i]->measurement;
+        if (code.len == ATTESTATION_MEASUREMENT_BYTES &&
+            list->approvals[i]->approved_until_unix_s != 0 && ctl_trust_lapses(trust, code.data) &&
+            !client_measurements_have(&s->approved, code.data) &&
+            s->approved.count < CLIENT_MEASUREMENT_COUNT_MAX) {
+            memcpy(s->approved.at[s->approved.count++], code.data, code.len);
+        }
+    }
+}
+
 static void note_unaccepted(struct sync *s) {
     uint64_t newest_id = 0;
     for (size_t i = 0; i < s->inventory.active.count; i++) {
@@ -186,7 +221,9 @@ static enum ctl_exit look(struct sync *s) {
     }
     for (size_t i = 0; i < s->nodes->count; i++) {
         note_node(s, &s->nodes->at[i]);
+        note_approvals(s, &s->nodes->at[i]);
     }
+    s->progress.approved_count = s->approved.count;
     return code;
 }
 
@@ -198,6 +235,11 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     s->receipt = (struct ctl_receipt){ 0 };
     enum ctl_exit code = ctl_recovery_fetch_quietly(o, s->nodes, &s->receipt);
     code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
+    if (code == CTL_DONE && client_measurements_have(&s->approved, s->receipt.node->measurement)) {
+        code = ctl_recovery_confirm_code(o, s->receipt.node);
+    }
+    s->lapses = code == CTL_DONE && ctl_trust_lapses(o->trust, s->receipt.node->measurement);
+    code = s->lapses ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_check_quietly(o, s->nodes, o->out) : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
@@ -217,6 +259,10 @@ static void conclude(struct sync *s) {
             "Decide: version %" PRIu64 " has instances, and you have not accepted its code. If you "
             "have verified it, run `novakmsctl %s 0xMEASUREMENT`.",
             p->unaccepted_id, ctl_recovery_has_approval(s->nodes) ? "approve" : "anchor add");
+    } else if (s->lapses) {
+        SAY(s, "Decide: your approval of the serving code will lapse, and no older node confirms "
+               "that a threshold has approved it. If the other custodians do, run `novakmsctl "
+               "anchor add 0xMEASUREMENT`.");
     } else if (obsolete_count > 0) {
         SAY(s, "Decide: destroy the obsolete shares above, with all their copies, once you have a "
                "second copy of this folder.");
@@ -293,7 +339,7 @@ static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
             (void)fflush(stdout);
         }
         pause_s += pause_s < PAUSE_S_MAX ? 1 : 0;
-        (void)sleep(pause_s);
+        (void)sleep(pause_s << (s->is_ready ? retry_count : 0)); /* A server may lag by minutes. */
         const enum ctl_exit looked = look(s);
         if (looked == CTL_UNAVAILABLE) {
             s->progress = done;

@@ -123,14 +123,18 @@ static const char *restart_obstacle(const struct ctl_survey *s) {
         s->versions[version_id].status != AUTH_VERSION_ENROLLED) {
         return "the instances are not all of one ENROLLED version";
     }
+    if (!s->has_contract || s->is_contract_foreign || ctl_failing(s, TOPIC_CONTRACT).count > 0) {
+        return "KMSRegistry, the app and the nodes do not name each other, so `recovery give` "
+               "would refuse";
+    }
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *node = &s->at[i];
         if (!ctl_instance_is(node, IS_WORKING, 0)) {
             continue;
         }
-        if (!ctl_instance_is(node, IS_TRUSTED, 0) ||
+        if (!ctl_instance_is(node, IS_TRUSTED | HAS_PAGES, 0) ||
             strcmp(node->secret_hash, s->secret_hash) != 0) {
-            return "a node does not prove its code, or lacks the secret on chain";
+            return "a node does not prove its code, serve its metrics, or have the secret on chain";
         }
         if (node->has_side_generation || node->missing_generation != 0 ||
             node->verdicts[TOPIC_FORMER_SECRET] == CTL_FAILS ||
@@ -141,7 +145,7 @@ static const char *restart_obstacle(const struct ctl_survey *s) {
         }
         if (node->threshold == 0 || node->ready_count < node->threshold) {
             return "fewer custodians than the threshold have run `custodian sync` with this "
-                   "version";
+                   "version in the last day";
         }
     }
     return NULL;

@@ -23,6 +23,9 @@ static void mark(struct ctl_instance *node, unsigned trait, bool holds) {
     node->traits |= holds ? trait : 0;
 }
 
+/* A custodian may have lost their key since an older report. */
+#define READY_AGE_S_MAX 86400u
+
 static struct span span_of(ProtobufCBinaryData bytes) {
     return (struct span){ bytes.data, bytes.len };
 }
@@ -44,7 +47,7 @@ static void note_readiness(struct ctl_instance *node,
     for (size_t i = 0; i < state->n_custodians; i++) {
         const Novakms__V1__Custodian *c = state->custodians[i];
         if (c->has_fetched && c->ready_version == node->version_id) {
-            node->ready_count++;
+            node->ready_count += c->ready_age_s <= READY_AGE_S_MAX ? 1 : 0;
         } else if (c->has_fetched) {
             add_name(c->ready_version == 0 ? node->unsynced : node->outdated, c);
         }

@@ -77,7 +77,7 @@ struct ctl_instance {
     uint32_t fetched_count;
     uint32_t given_count;
     uint32_t pending_count; /* The custodians who have fetched the share of a prepared rotation. */
-    uint32_t ready_count;   /* Those who have their share, and have synced with this version. */
+    uint32_t ready_count;   /* Those who have synced with this version in the last day. */
     /* The others who have their share. Untrusted. */
     char outdated[STATUS_TEXT_BYTES]; /* They have synced with another version. */
     char unsynced[STATUS_TEXT_BYTES]; /* They never have. */

@@ -414,16 +414,20 @@ static enum ctl_exit fetch_pending(struct fetching *f) {
                                   : keep(f, (const share_answer *)answer.message, &f->pending);
 }
 
-/* Approved code that hands out shares has joined the cluster, and a recovery will need its measurement. */
-static enum ctl_exit confirm_anchor(const struct fetching *f) {
-    struct ctl_trust *trust = f->options->trust;
+enum ctl_exit ctl_recovery_confirm_code(const struct ctl_options *o, const struct ctl_node *node) {
+    struct ctl_trust *trust = o->trust;
     struct ctl_anchor_change change = { .kind = CTL_ANCHOR_CONFIRM, .measurements.count = 1 };
-    memcpy(change.measurements.at[0], f->node->measurement, sizeof(f->node->measurement));
-    if (ctl_trust_lapses(trust, f->node->measurement) &&
-        !ctl_anchor_change(f->options, &trust->cluster, &change, &trust->anchor)) {
+    char hex[3 + 2 * ATTESTATION_MEASUREMENT_BYTES];
+    if (!ctl_trust_lapses(trust, node->measurement)) {
+        return CTL_DONE;
+    }
+    memcpy(change.measurements.at[0], node->measurement, sizeof(node->measurement));
+    if (!ctl_anchor_change(o, &trust->cluster, &change, &trust->anchor)) {
         ctl_warn("The share is saved, but the anchor's entry for this code will lapse.");
         return CTL_OTHER;
     }
+    ctl_warn("your anchor now keeps %s, which you have approved.",
+             ctl_hex_text((struct span){ node->measurement, sizeof(node->measurement) }, hex));
     return CTL_DONE;
 }
 
@@ -584,8 +588,7 @@ static enum ctl_exit fetch(struct fetching *f) {
         return code;
     }
     code = keep(f, share, &f->current);
-    code = code == CTL_DONE && share->pending_generation != 0 ? fetch_pending(f) : code;
-    return code == CTL_DONE ? confirm_anchor(f) : code;
+    return code == CTL_DONE && share->pending_generation != 0 ? fetch_pending(f) : code;
 }
 
 /* Prints the result if receipt is NULL. */
@@ -609,6 +612,7 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes,
     code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &key, f->dir) : code;
     code = code == CTL_DONE ? ctl_recovery_ask(o, nodes) : code;
     code = code == CTL_DONE ? fetch(f) : code;
+    code = code == CTL_DONE && receipt == NULL ? ctl_recovery_confirm_code(o, f->node) : code;
     if (code == CTL_DONE) {
         code = receipt == NULL ? tell(f) : write_receipt(f, receipt);
     }

@@ -29,9 +29,11 @@ struct ctl_receipt {
     json_t *obsolete;   /* The paths of the shares to destroy. The caller owns the array. */
     struct status keep; /* Unless it is OK, it completes "Keep your older shares ...". */
 };
-/* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result. */
+/* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result, and leaves the anchor alone. */
 enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          struct ctl_receipt *receipt);
+/* If the anchor's entry for the node's code comes from an approval, stops it from lapsing: a recovery needs it. */
+enum ctl_exit ctl_recovery_confirm_code(const struct ctl_options *o, const struct ctl_node *node);
 /* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count. */
 enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          const char *dir);
