@@ -109,16 +109,18 @@ check("responses may come in any order, and in pieces", async (kms, accept) => {
   assert.equal((await peer.read("ping")).token, 7n);
 });
 
-check("a call that starts just before close() completes", async (kms, accept) => {
-  const first = kms.get("a");
+check("a stalled connection closes with its last call", async (kms, accept) => {
+  const controller = new AbortController();
+  const put = failure(kms.put("k", Buffer.alloc(3 << 20), { signal: controller.signal }));
   const peer = await accept();
-  peer.socket.write(response(await peer.read(), "a"));
-  await first;
-  const last = kms.get("b");
-  await Promise.resolve();
-  kms.close();
-  peer.socket.write(response(await peer.read(), "b"));
-  assert.equal(String(await last), "b");
+  await once(peer.socket, "readable");
+  controller.abort();
+  await put;
+  await setImmediate();
+  const next = kms.get("k");
+  const other = await accept();
+  other.socket.write(response(await other.read(), "v"));
+  assert.equal(String(await next), "v");
 });
 
 check("a cancellation or a deadline ends only its own call", async (kms, accept) => {
@@ -211,15 +213,16 @@ check("after a crash only safe calls are sent again, twice at most", async (kms,
   assert.ok((await errors)[3] instanceof ConditionFailedError);
 });
 
-check("close lets calls in flight complete", async (kms, accept) => {
-  const sent = kms.get("k");
+check("close lets earlier calls complete", async (kms, accept) => {
+  const sent = kms.get("a");
   const peer = await accept();
   const request = await peer.read();
-  const unsent = failure(kms.put("k", "v"));
+  const queued = Promise.all([kms.put("b", Buffer.alloc(1 << 17)), kms.get("c")]);
   kms.close();
-  assert.equal(verdict(await unsent), "CANCELLED");
-  peer.socket.write(response(request, "v"));
-  assert.equal(`${await sent}`, "v");
+  assert.equal(verdict(await failure(kms.put("k", "v"))), "CANCELLED");
+  const [put, get] = await peer.readMany(2);
+  peer.socket.write(Buffer.concat([response(request, "a"), response(put), response(get, "c")]));
+  assert.deepEqual([`${await sent}`, `${(await queued)[1]}`], ["a", "c"]);
   await once(peer.socket.resume(), "end");
 });
 

@@ -119,15 +119,19 @@ export class Channel {
     this.timeoutMs = timeoutMs;
   }
 
-  /** Calls in flight still complete. */
+  /** Earlier calls still complete, unless they need a new connection. */
   close(): void {
-    if (this.connections.at(-1)?.state === "open") this.flush();
     this.isClosed = true;
-    while (this.queue.first) this.interrupt(this.queue.first);
     this.dialing?.abort();
     this.grpc?.close();
-    for (const connection of this.connections) connection.leave();
+    this.leaveIfSent();
     if (this.calls.size === 0) clearTimeout(this.timer);
+  }
+
+  private leaveIfSent(): void {
+    const last = this.connections.at(-1);
+    if (last?.state !== "open") while (this.queue.first) this.interrupt(this.queue.first);
+    else if (!this.queue.first) last.leave();
   }
 
   /** Copies the fields before it returns. */
@@ -190,12 +194,12 @@ export class Channel {
 
   /** Ends a call that was cancelled or has timed out, or that waits in a closed client. */
   private interrupt(call: Pending): void {
+    this.flushSoon();
     if (!call.connection) {
       this.fail(call, unsentError(call, this.isClosed));
       return;
     }
     call.connection.cancel(call.callId);
-    this.flushSoon();
     const facts = { maybeExecuted: call.method.isWrite };
     const error = call.signal?.aborted
       ? new KmsError("CANCELLED", "the call was cancelled", facts)
@@ -225,7 +229,9 @@ export class Channel {
     if (deadline >= this.timerAt) return;
     clearTimeout(this.timer);
     this.timerAt = deadline;
-    this.timer = setTimeout(() => this.expire(), Math.max(Math.ceil(deadline - now()), 1));
+    // After a blocked event loop, responses that have arrived are read first.
+    const expireSoon = () => setImmediate(() => this.expire());
+    this.timer = setTimeout(expireSoon, Math.max(Math.ceil(deadline - now()), 1));
   }
 
   private expire(): void {
@@ -235,6 +241,7 @@ export class Channel {
       if (call.deadline <= nowMs) this.interrupt(call);
       else earliest = Math.min(earliest, call.deadline);
     }
+    clearTimeout(this.timer);
     this.timer = undefined;
     this.timerAt = Number.POSITIVE_INFINITY;
     this.wakeAt(earliest);
@@ -250,8 +257,11 @@ export class Channel {
   private readonly flush = (): void => {
     this.isFlushDue = false;
     const nowMs = now();
-    for (const connection of this.connections)
+    for (const connection of this.connections) {
+      if (this.calls.size === 0) connection.leaveIfStalled();
       connection.write(nowMs, (callId) => this.dequeue(connection, callId, nowMs));
+    }
+    if (this.isClosed) this.leaveIfSent();
     if (!this.queue.first || this.dialing || this.connections.at(-1)?.state === "open") return;
     // The agent may be another one after gRPC's connection has closed.
     if (nowMs < this.grpcUntil && this.grpc?.isConnected) this.sendWithGrpc(this.grpc);

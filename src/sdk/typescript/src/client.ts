@@ -452,7 +452,7 @@ export class Client extends KeyClient {
     return withJson({ wallet: hex(wallet), appId, versionId, instanceId });
   }
 
-  /** Closes the connection. Calls that still wait to be sent, and later ones, are CANCELLED. */
+  /** Closes the connection. Later calls, and those that wait for a connection, are CANCELLED. */
   close(): void {
     this.channel.close();
     this.locks?.urgent.close();

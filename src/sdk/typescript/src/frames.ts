@@ -209,6 +209,11 @@ export class FrameConnection<C extends Call> {
     this.events.change();
   }
 
+  /** A write that the agent does not read would keep the process alive. */
+  leaveIfStalled(): void {
+    if (this.state === "open" && this.socket.writableLength > 0) this.leave();
+  }
+
   private closeIfDrained(): void {
     if (this.state === "leaving" && this.calls.size === 0) this.close();
   }
