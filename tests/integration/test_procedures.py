@@ -300,8 +300,8 @@ def test_upgrade(reader: Reader) -> None:
     assert all(reader.values["0xOLD"] in text for text in printed.values())
     assert reader.run("novakmsctl anchor", FIRST[0]).split("accepts")[1].split()[:2] == [
         reader.values["0xNEW"], "This"]
-    # With the old nodes gone, only the new code says that it was admitted. The revoked entry is the last.
-    assert "will lapse" in reader.run(f"{SYNC} --anchor-dir {late}", FIRST[0], status=1).splitlines()[-1]
+    # No old node is left to vouch for the new code. The revoked entry is the only lasting one.
+    assert "Decide: your approval" in reader.run(f"{SYNC} --anchor-dir {late}", FIRST[0], status=1)
     kept, = (path.read_text() for path in late.glob("[0-9]*"))
     assert f"{reader.values['0xOLD']}\n{reader.values['0xNEW']} until" in kept
     reader.run(f"novakmsctl recovery fetch --identity key.txt --out shares --anchor-dir {late}r "

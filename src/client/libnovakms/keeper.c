@@ -380,7 +380,7 @@ RC keeper_attach(struct novakms *client, const struct keeper_cfg *cfg) {
                                       .close = close_cb };
     k->client = client;
     k->cfg = *cfg;
-    client->hooks = &k->hooks;
+    client->hooks = (struct client_hooks *)k;
     return OK;
 }
 

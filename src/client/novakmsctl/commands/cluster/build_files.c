@@ -71,7 +71,8 @@ static RC insert_line(struct document *d, const uint8_t *at, struct span line) {
 }
 
 static bool is_same(struct span a, struct span b) {
-    return a.len == b.len && strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0;
+    return a.len == b.len &&
+           (b.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
 }
 
 /* Returns how many lines begin with `start`, in any letter case. *out is the last of them. */

@@ -102,6 +102,13 @@ enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_optio
                      "and --rpc-url with a server of your own choice.");
         return CTL_USAGE;
     }
+    char buffer[PATH_MAX];
+    struct stat info;
+    if (stat(ctl_path(o->where.identity, buffer), &info) == 0 && !S_ISREG(info.st_mode)) {
+        ctl_complain("custodian sync reads your key several times, and remembers its path: give "
+                     "--identity a regular file.");
+        return CTL_USAGE;
+    }
     return CTL_DONE;
 }
 
@@ -122,6 +129,11 @@ bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_opt
                   o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url);
     if (json_equal(now, settings->saved)) {
         return true;
+    }
+    if (settings->saved != NULL &&
+        !json_equal(json_object_get(now, "out"), json_object_get(settings->saved, "out"))) {
+        ctl_warn("warning: your folder was %s, and its shares stay there. Later shares go to %s.",
+                 saved_text(settings, "out"), o->out);
     }
     char *text = now == NULL ? NULL : json_dumps(now, JSON_INDENT(1));
     const bool is_saved = text != NULL && file_replace(settings->path, span_str(text)).err == E_OK;

@@ -47,6 +47,7 @@ struct sync {
         approved; /* Entries that lapse, and have had a threshold of approvals. */
     json_t *dropped;
     bool lapses; /* The share's code is such an entry, but was not seen with that threshold. */
+    bool keeps_revoked;
     bool is_ready;
     bool needs_decision;
     char line[LINE_BYTES]; /* The last line of the output. */
@@ -99,6 +100,7 @@ static enum ctl_exit drop_revoked(struct sync *s) {
     struct ctl_trust *trust = s->options.trust;
     struct ctl_anchor_change change = { .kind = CTL_ANCHOR_REMOVE };
     bool has_successor = false;
+    s->progress.live_count = 0;
     for (size_t i = 0; i < trust->accepted.count; i++) {
         const enum standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
         s->progress.live_count += standing == LIVE ? 1 : 0;
@@ -109,7 +111,9 @@ static enum ctl_exit drop_revoked(struct sync *s) {
                    ATTESTATION_MEASUREMENT_BYTES);
         }
     }
-    if (!has_successor) { /* The registry's owner must not be able to empty the anchor. */
+    /* The registry's owner must not be able to empty the anchor. */
+    s->keeps_revoked = !has_successor && change.measurements.count > 0;
+    if (s->keeps_revoked) {
         return CTL_DONE;
     }
     if (change.measurements.count > 0 &&
@@ -234,13 +238,14 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     json_decref(s->receipt.obsolete);
     s->receipt = (struct ctl_receipt){ 0 };
     enum ctl_exit code = ctl_recovery_fetch_quietly(o, s->nodes, &s->receipt);
-    code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
     if (code == CTL_DONE && client_measurements_have(&s->approved, s->receipt.node->measurement)) {
         code = ctl_recovery_confirm_code(o, s->receipt.node);
+        code = code == CTL_DONE ? drop_revoked(s) : code;
     }
     s->lapses = code == CTL_DONE && ctl_trust_lapses(o->trust, s->receipt.node->measurement);
     code = s->lapses ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_check_quietly(o, s->nodes, o->out) : code;
+    code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
     return code;
@@ -288,7 +293,7 @@ static const char *awaited(const struct sync *s) {
         return "the end of the upgrade, which is the revocation of the other version";
     }
     return s->is_ready && s->receipt.keep.code != STATUS_OK
-               ? "the confirmation of the new generation"
+               ? "the step that makes your older shares obsolete"
                : NULL;
 }
 
@@ -325,39 +330,55 @@ static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
     return s->needs_decision ? CTL_OTHER : CTL_DONE;
 }
 
+/* The looks since the cluster has changed. */
+struct streak {
+    unsigned idle_count;
+    unsigned retry_count;
+};
+
+/* Counts a look that has found no change. Returns true if the work is due nevertheless. */
+static bool count_idle(const struct sync *s, struct streak *streak) {
+    const bool has_failed = s->progress.version_id != 0 && !s->is_ready;
+    streak->idle_count++;
+    streak->retry_count = has_failed ? streak->retry_count + 1 : 0;
+    /* The chain confirms a generation without a change here, so try after 1, 2, 4... looks. */
+    return has_failed || (s->is_ready && s->receipt.keep.code != STATUS_OK &&
+                          (streak->idle_count & (streak->idle_count - 1)) == 0);
+}
+
 /* Works again whenever the cluster has changed, until nothing is in progress. */
 static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
     const uint64_t deadline_at_ms = clock_mono_ms() + WAIT_MS_MAX;
     struct progress done = s->progress;
+    struct streak streak = { 0 };
     const char *shown = NULL;
-    unsigned pause_s = 0;
-    unsigned retry_count = 0;
     while (awaited(s) != NULL && clock_mono_ms() < deadline_at_ms) {
         if (shown != awaited(s) && !s->options.json) {
             shown = awaited(s);
             printf("Waiting for %s. You can interrupt this command, and repeat it later.\n", shown);
             (void)fflush(stdout);
         }
-        pause_s += pause_s < PAUSE_S_MAX ? 1 : 0;
-        (void)sleep(pause_s << (s->is_ready ? retry_count : 0)); /* A server may lag by minutes. */
+        (void)sleep(streak.idle_count < PAUSE_S_MAX ? streak.idle_count + 1 : PAUSE_S_MAX);
         const enum ctl_exit looked = look(s);
         if (looked == CTL_UNAVAILABLE) {
             s->progress = done;
+            streak.idle_count++;
             continue;
         }
-        const bool is_changed =
-            !span_equal((struct span){ (const uint8_t *)&done, sizeof(done) },
-                        (struct span){ (const uint8_t *)&s->progress, sizeof(done) });
-        const bool is_open =
-            s->progress.version_id != 0 && (!s->is_ready || s->receipt.keep.code != STATUS_OK);
-        retry_count = is_changed ? 0 : retry_count + (is_open ? 1 : 0);
-        if (looked != CTL_DONE || retry_count > RETRY_COUNT_MAX) {
-            s->is_ready = s->is_ready && looked == CTL_DONE;
-            return looked != CTL_DONE ? looked : code;
+        if (looked != CTL_DONE) {
+            s->is_ready = false;
+            return looked;
         }
-        pause_s = is_changed ? 0 : pause_s;
+        if (!span_equal((struct span){ (const uint8_t *)&done, sizeof(done) },
+                        (struct span){ (const uint8_t *)&s->progress, sizeof(done) })) {
+            streak = (struct streak){ 0 };
+        } else if (!count_idle(s, &streak)) {
+            continue;
+        } else if (streak.retry_count > RETRY_COUNT_MAX) {
+            break;
+        }
         done = s->progress;
-        code = is_changed || is_open ? fetch_and_check(s) : code;
+        code = fetch_and_check(s);
     }
     return code;
 }
@@ -375,9 +396,16 @@ enum ctl_exit ctl_custodian_sync(const struct ctl_options *given, struct ctl_nod
     s->nodes = nodes;
     enum ctl_exit code = ctl_settings_apply(&s->settings, &s->options);
     code = code == CTL_DONE ? look(s) : code;
-    if (code == CTL_DONE) {
+    const bool has_looked = code == CTL_DONE;
+    if (has_looked) {
         code = fetch_and_check(s);
         code = given->custodian.waits && code != CTL_USAGE ? wait_for_end(s, code) : code;
+    }
+    if (s->keeps_revoked) {
+        ctl_warn("warning: your anchor keeps revoked code, because it has no other lasting entry. "
+                 "If that code is unsafe, remove it with `novakmsctl anchor remove`.");
+    }
+    if (has_looked) {
         conclude(s);
         code = tell(s, code);
     }

@@ -143,6 +143,9 @@ static const char *restart_obstacle(const struct ctl_survey *s) {
             node->verdicts[TOPIC_TAKEOVER] == CTL_FAILS) {
             return "the shares may not yield every secret and generation that is needed";
         }
+        if (node->verdicts[TOPIC_NOT_READY] == CTL_NOT_REPORTED) {
+            return "this release does not record whether the custodians are ready";
+        }
         if (node->threshold == 0 || node->ready_count < node->threshold) {
             return "fewer custodians than the threshold have run `custodian sync` with this "
                    "version in the last day";

@@ -48,7 +48,7 @@ static const struct {
     [CODE] = { "code", "The share would not be given to the code that runs now.",
                "Update your anchor from your own records; see docs/operators/anchor.md." },
     [LAPSES] = { "anchor_lapses", "Your anchor's entry for the running code will lapse.",
-                 FETCH "." },
+                 "Run `novakmsctl custodian sync`." },
     [THRESHOLD] = { "threshold", "Fewer custodians than the threshold have fetched this share.",
                     "`novakmsctl recovery status` shows who has to fetch." },
 };

@@ -234,9 +234,10 @@ static bool is_free(struct fetching *f, const char *dir, const struct fetched *f
         }
         if (!ctl_share_file_read(place->text, &f->there, &why) ||
             !share_text_same_list(&f->there.fields, text)) {
-            ctl_complain(
-                "%s belongs to another secret or other custodians: keep it, and use another --out.",
-                place->share);
+            ctl_complain("%s belongs to another secret or other custodians, or its text is "
+                         "damaged: keep it, "
+                         "and use another --out.",
+                         place->share);
             return false;
         }
         if (numbered.number == text->number) {
