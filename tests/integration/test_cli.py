@@ -17,11 +17,12 @@ from harness import ROOT, program
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
-            "request",
+            "request", "custodian",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
             "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster", "app"]
 GROUPS = {"cluster": ["init"],
+          "custodian": ["sync"],
           "app": ["init", "pin", "show", "check", "key"],
           "app key": ["add", "rotate", "activate", "retire"],
           "recovery": ["status", "fetch", "check", "give", "resume"],

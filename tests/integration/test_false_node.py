@@ -168,7 +168,7 @@ def scene(tmp_path_factory):
 
 @pytest.mark.parametrize("policy", ["option", "anchor"])
 @pytest.mark.parametrize("command", [row["name"] for row in TABLE
-                                     if row["name"] not in {*OFFLINE, *SURVEYS}])
+                                     if row["name"] not in {*OFFLINE, *SURVEYS, "custodian sync"}])
 def test_a_false_node_gets_nothing_and_changes_nothing(scene, command, policy):
     false, real = scene.false, scene.world.cluster.node(1)
     options = ("--measurement", scene.world.measurement(1)) if policy == "option" else (
@@ -201,6 +201,20 @@ def test_a_survey_reports_the_false_node_and_believes_nothing(scene, command):
         assert FORGED not in done.stdout + done.stderr and "cast send" not in done.stdout
         assert command == "recover" or '"id":"attestation-' in done.stdout
     assert false.received <= PUBLIC
+
+
+def test_a_sync_takes_nothing_from_the_false_node(scene):
+    false, use = scene.false, "--out shares {custodian} --anchor-dir anchored"
+    scene.run("custodian sync", use, [], "--measurement", scene.world.measurement(2), code=2)
+    false.received, files = frozenset(), None
+    for false.conduct in "omits", "relays", "alters":
+        done = scene.run("custodian sync", use, [], code=1)
+        assert "for version 1." in done.stdout and "Decide: version 2" in done.stdout
+        assert FORGED not in done.stdout + done.stderr
+        texts = {path: data for path, data in scene.user.files().items() if path.suffix != ".age"}
+        assert files in (None, texts)
+        files = texts
+    assert "GetAttestation" in false.received and false.received <= PUBLIC
 
 
 def test_without_a_policy_the_false_node_is_believed(scene):

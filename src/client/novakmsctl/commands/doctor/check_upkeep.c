@@ -8,13 +8,11 @@
 
 #define BACKUP_AGE_S_MAX 3600u
 #define PERMISSION_LEFT_S_MIN (7ull * 86400)
-#define AFFECTED                                                                                 \
-    "A rotation affects every application with named keys: they stay in their generation until " \
-    "it "                                                                                        \
-    "rotates them. After any recovery or lost majority, an application without an application "  \
-    "file "                                                                                      \
-    "must also name a generation to create or rotate a key. Their owners run `novakmsctl app "   \
-    "check`."
+#define AFFECTED                                                                             \
+    "A rotation affects every application with named keys: they stay in their generation "   \
+    "until it rotates them. After any recovery or lost majority, an application without an " \
+    "application file must also name a generation to create or rotate a key. Their owners "  \
+    "run `novakmsctl app check`."
 
 /* The topics on which each instance has its own verdict. */
 static const struct {
