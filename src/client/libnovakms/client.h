@@ -250,13 +250,12 @@ struct client_call {
     struct client_result *result;
     void *data;
     novakms_result_cb result_cb;
-    max_align_t hooked[]; /* If is_hooked: client_hooks.call_bytes for the hooks, initially zero. */
+    max_align_t hooked[]; /* If is_hooked: novakms.hooked_bytes for the hooks, initially zero. */
 };
 
 /* Lets a layer above the calls (keeper.h) rewrite, delay and check those of one service. */
 struct client_hooks {
     const ProtobufCServiceDescriptor *service;
-    size_t call_bytes;
     /* Before the first attempt. May replace call->request. AGAIN: the call waits for client_call_release, and
      * `work` is scheduled. */
     RC (*admit)(struct client_call *call, struct status *why);
@@ -299,6 +298,7 @@ struct novakms {
     uint32_t default_generation;
     uint32_t default_durability;
     struct client_hooks *hooks; /* NULL: none. */
+    size_t hooked_bytes; /* Not in *hooks: gcc 14.2 moves that load before the test for NULL. */
     struct identity_credential *credential;
     struct tls_config *tls;
     uint64_t refresh_at_ms; /* Earliest next renewal attempt. */

@@ -372,7 +372,6 @@ RC keeper_attach(struct novakms *client, const struct keeper_cfg *cfg) {
     struct keeper *k = calloc(1, sizeof(*k) + cfg->guard.file->key_count * sizeof(k->states[0]));
     ENSURE(k != NULL, NOMEM);
     k->hooks = (struct client_hooks){ .service = &novakms__v1__key_service__descriptor,
-                                      .call_bytes = sizeof(struct guarded),
                                       .admit = admit_cb,
                                       .check = check_cb,
                                       .retries = retries_cb,
@@ -380,6 +379,7 @@ RC keeper_attach(struct novakms *client, const struct keeper_cfg *cfg) {
                                       .close = close_cb };
     k->client = client;
     k->cfg = *cfg;
+    client->hooked_bytes = sizeof(struct guarded);
     client->hooks = (struct client_hooks *)k;
     return OK;
 }

@@ -50,8 +50,7 @@ static struct client_call *add_call(struct novakms *client, const struct client_
         return NULL;
     }
     const bool is_hooked = client->hooks != NULL && client->hooks->service == op->service;
-    struct client_call *call =
-        calloc(1, sizeof(*call) + (is_hooked ? client->hooks->call_bytes : 0));
+    struct client_call *call = calloc(1, sizeof(*call) + (is_hooked ? client->hooked_bytes : 0));
     struct client_result *result = client_result_make();
     if (call == NULL || result == NULL) {
         free(call);
