@@ -63,6 +63,12 @@ def write(path: pathlib.Path, text: str) -> None:
     path.write_text(text)
 
 
+def environment_in(root: pathlib.Path, extra: dict[str, str]) -> dict[str, str]:
+    """The directory of anchors must exist inside the chroot."""
+    (root / "anchors").mkdir()
+    return dict(harness.plain_environment({"NOVAKMS_ANCHOR_DIR": "/anchors", **extra}))
+
+
 @pytest.mark.parametrize("system", ["12", "13", "none"])
 def test_the_agent_gets_a_key(system: str, unpacked: pathlib.Path, node: Node,
                               tmp_path: pathlib.Path) -> None:
@@ -202,7 +208,7 @@ def test_https_is_verified_with_the_systems_certificates(
     with chain_server(tmp_path) as port:
         done = subprocess.run(
             [CHROOT, tmp_path, "/novakmsctl", "whoami", *chain_options(host, port)],
-            env=harness.plain_environment({"SSL_CERT_FILE": variable} if variable else {}),
+            env=environment_in(tmp_path, {"SSL_CERT_FILE": variable} if variable else {}),
             capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode > 0 and bool(Chain.requests) == is_trusted, done.stderr
     assert is_trusted or re.search(r"cert.*(file|CA|CN)", done.stderr), done.stderr
@@ -225,7 +231,7 @@ def test_https_reaches_common_servers(command: str, kind: str, version: str, unp
     with chain_server(tmp_path, ssl.TLSVersion[version]) as port, log.open("w") as output:
         client = subprocess.Popen(
             [CHROOT, tmp_path, "/" + name, *words, *chain_options("chain.test", port)],
-            stderr=output, env=harness.plain_environment())
+            stderr=output, env=environment_in(tmp_path, {}))
         try:
             harness.eventually("the outcome of a request", lambda: client.poll() is not None or
                                re.search("HTTP.* 403|handshake", log.read_text()))
