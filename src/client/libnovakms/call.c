@@ -207,11 +207,13 @@ static void forget_failures(struct client_call *call) {
     call->rejection[0] = '\0';
 }
 
-/* Returns the failure to report. An unreachable server makes it retryable, but a rejected one may explain it. */
+/* Returns the failure to report. A server that is unreachable or silent makes it retryable, but a rejected one may
+ * explain it. */
 static struct novakms_result *last_failure(struct client_call *call) {
-    if (call->rank == CLIENT_RANK_UNREACHED && call->rejection[0] != '\0') {
-        call->failure.status.code =
-            STATUS_UNAVAILABLE; /* Also after a timeout: nothing was sent. */
+    const bool is_unreached = call->rank == CLIENT_RANK_UNREACHED;
+    if ((is_unreached || call->rank == CLIENT_RANK_SILENT) && call->rejection[0] != '\0') {
+        /* UNAVAILABLE also after a timeout, if nothing was sent. */
+        call->failure.status.code = is_unreached ? STATUS_UNAVAILABLE : call->failure.status.code;
         /* A timeout during the backoff after a rejection already repeats it. */
         if (!span_has_prefix(span_str(call->failure.status.text), span_str(call->rejection))) {
             status_lead(&call->failure.status, "%s; and ", call->rejection);
