@@ -251,9 +251,8 @@ def test_in_the_foreground_a_signal_stops_everything(tmp_path, number, line):
     pids = [p["pid"] for p in state["processes"]]
     assert pids and all(map(is_running, pids))
     process.send_signal(number)
-    process.stdout.read()
-    assert process.wait(DEADLINE_S) == 0
-    process.stdout.close()
+    process.communicate(timeout=2 * DEADLINE_S)
+    assert process.returncode == 0
     assert not any(map(is_running, pids))
     assert not (tmp_path / "devnet.json").exists()
 

@@ -38,6 +38,7 @@ from devnet_ways import Platform  # noqa: E402
 
 Options = argparse.Namespace
 Do = Callable[[Devnet, Options], None]  # What a command does.
+SIGNALS: list[int] = []  # Those received. Python drops an exception that a handler raises in a finalizer.
 
 
 # --- commands -------------------------------------------------------------------------------------
@@ -97,7 +98,7 @@ def command_run(net: Devnet, options: Options) -> None:
             say(str(failure))
         say("runs until Ctrl-C")
         watched: dict[str, Process] = {}
-        while True:
+        while not SIGNALS:
             reap()
             net.reload()  # Commands in other terminals stop and start nodes.
             if not net.state:
@@ -350,9 +351,14 @@ def parse(arguments: list[str]) -> Options:
     return options if "do" in options else parser.parse_args([*arguments, "run"])
 
 
+def interrupt(number: int, _: object) -> None:
+    SIGNALS.append(number)
+    raise KeyboardInterrupt if number == signal.SIGINT else SystemExit(0)
+
+
 def main() -> None:
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit(0))
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, interrupt)
     options = parse(sys.argv[1:])
     try:
         options.do(Devnet(options.dir), options)
