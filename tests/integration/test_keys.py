@@ -123,7 +123,10 @@ def test_rotate_disable_and_rewrap(keys: Keys) -> None:
         keys.RotateKey("k", from_version=1)
     new = keys.Rewrap("k", ciphertext=old.ciphertext, associated_data=b"row 1")
     disabled = keys.DisableKey("k", version=1).key
-    assert versions(disabled) == (2, 2) and keys.DisableKey("k", version=1).key == disabled
+    repeated = keys.DisableKey("k", version=1).key
+    assert repeated.disabled_unix_ms >= disabled.disabled_unix_ms > 0
+    repeated.disabled_unix_ms = disabled.disabled_unix_ms  # A repeated disable records only its time.
+    assert versions(disabled) == (2, 2) and repeated == disabled
     for method in (keys.Decrypt, keys.Rewrap):
         with fails(FAILED_PRECONDITION, "version 1 of the key is disabled"):
             method("k", ciphertext=old.ciphertext, associated_data=b"row 1")
