@@ -11,6 +11,7 @@
     X("BatchGet", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
     X("BatchRewrap", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("CheckBackup", "novakms.v1.BackupService", NO_SIDE_EFFECTS) \
+    X("ComputeMac", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("ConfirmBackup", "novakms.v1.BackupService", IDEMPOTENT) \
     X("CreateKey", "novakms.v1.KeyService", IDEMPOTENT) \
     X("CreateKey", "novakms.v1.OwnerService", IDEMPOTENT) \
@@ -37,6 +38,7 @@
     X("GetPublishedKey", "novakms.v1.PublicKeyService", NO_SIDE_EFFECTS) \
     X("GetRecovery", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
     X("GetRotation", "novakms.v1.RotationService", NO_SIDE_EFFECTS) \
+    X("GetSchnorrKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("GetSecret", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("GetStatus", "novakms.v1.NodeService", NO_SIDE_EFFECTS) \
     X("GetUsage", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
@@ -58,5 +60,7 @@
     X("SetSecret", "novakms.v1.OwnerService", IDEMPOTENT) \
     X("ShowBackup", "novakms.v1.BackupService", NO_SIDE_EFFECTS) \
     X("Sign", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
+    X("SignSchnorr", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("SkipGenerations", "novakms.v1.RotationService", IDEMPOTENT) \
+    X("VerifyMac", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("WhoAmI", "novakms.v1.KmsService", NO_SIDE_EFFECTS)

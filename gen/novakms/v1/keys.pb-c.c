@@ -1312,6 +1312,366 @@ void   novakms__v1__get_public_key_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_public_key_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__sign_schnorr_request__init
+                     (Novakms__V1__SignSchnorrRequest         *message)
+{
+  static const Novakms__V1__SignSchnorrRequest init_value = NOVAKMS__V1__SIGN_SCHNORR_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__sign_schnorr_request__get_packed_size
+                     (const Novakms__V1__SignSchnorrRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__sign_schnorr_request__pack
+                     (const Novakms__V1__SignSchnorrRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__sign_schnorr_request__pack_to_buffer
+                     (const Novakms__V1__SignSchnorrRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__SignSchnorrRequest *
+       novakms__v1__sign_schnorr_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__SignSchnorrRequest *)
+     protobuf_c_message_unpack (&novakms__v1__sign_schnorr_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__sign_schnorr_request__free_unpacked
+                     (Novakms__V1__SignSchnorrRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__sign_schnorr_response__init
+                     (Novakms__V1__SignSchnorrResponse         *message)
+{
+  static const Novakms__V1__SignSchnorrResponse init_value = NOVAKMS__V1__SIGN_SCHNORR_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__sign_schnorr_response__get_packed_size
+                     (const Novakms__V1__SignSchnorrResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__sign_schnorr_response__pack
+                     (const Novakms__V1__SignSchnorrResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__sign_schnorr_response__pack_to_buffer
+                     (const Novakms__V1__SignSchnorrResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__SignSchnorrResponse *
+       novakms__v1__sign_schnorr_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__SignSchnorrResponse *)
+     protobuf_c_message_unpack (&novakms__v1__sign_schnorr_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__sign_schnorr_response__free_unpacked
+                     (Novakms__V1__SignSchnorrResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__sign_schnorr_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_schnorr_key_request__init
+                     (Novakms__V1__GetSchnorrKeyRequest         *message)
+{
+  static const Novakms__V1__GetSchnorrKeyRequest init_value = NOVAKMS__V1__GET_SCHNORR_KEY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_schnorr_key_request__get_packed_size
+                     (const Novakms__V1__GetSchnorrKeyRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_schnorr_key_request__pack
+                     (const Novakms__V1__GetSchnorrKeyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_schnorr_key_request__pack_to_buffer
+                     (const Novakms__V1__GetSchnorrKeyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetSchnorrKeyRequest *
+       novakms__v1__get_schnorr_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetSchnorrKeyRequest *)
+     protobuf_c_message_unpack (&novakms__v1__get_schnorr_key_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_schnorr_key_request__free_unpacked
+                     (Novakms__V1__GetSchnorrKeyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_schnorr_key_response__init
+                     (Novakms__V1__GetSchnorrKeyResponse         *message)
+{
+  static const Novakms__V1__GetSchnorrKeyResponse init_value = NOVAKMS__V1__GET_SCHNORR_KEY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_schnorr_key_response__get_packed_size
+                     (const Novakms__V1__GetSchnorrKeyResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_schnorr_key_response__pack
+                     (const Novakms__V1__GetSchnorrKeyResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_schnorr_key_response__pack_to_buffer
+                     (const Novakms__V1__GetSchnorrKeyResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetSchnorrKeyResponse *
+       novakms__v1__get_schnorr_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetSchnorrKeyResponse *)
+     protobuf_c_message_unpack (&novakms__v1__get_schnorr_key_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_schnorr_key_response__free_unpacked
+                     (Novakms__V1__GetSchnorrKeyResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_schnorr_key_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__compute_mac_request__init
+                     (Novakms__V1__ComputeMacRequest         *message)
+{
+  static const Novakms__V1__ComputeMacRequest init_value = NOVAKMS__V1__COMPUTE_MAC_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__compute_mac_request__get_packed_size
+                     (const Novakms__V1__ComputeMacRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__compute_mac_request__pack
+                     (const Novakms__V1__ComputeMacRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__compute_mac_request__pack_to_buffer
+                     (const Novakms__V1__ComputeMacRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ComputeMacRequest *
+       novakms__v1__compute_mac_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ComputeMacRequest *)
+     protobuf_c_message_unpack (&novakms__v1__compute_mac_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__compute_mac_request__free_unpacked
+                     (Novakms__V1__ComputeMacRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__compute_mac_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__compute_mac_response__init
+                     (Novakms__V1__ComputeMacResponse         *message)
+{
+  static const Novakms__V1__ComputeMacResponse init_value = NOVAKMS__V1__COMPUTE_MAC_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__compute_mac_response__get_packed_size
+                     (const Novakms__V1__ComputeMacResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__compute_mac_response__pack
+                     (const Novakms__V1__ComputeMacResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__compute_mac_response__pack_to_buffer
+                     (const Novakms__V1__ComputeMacResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__compute_mac_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ComputeMacResponse *
+       novakms__v1__compute_mac_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ComputeMacResponse *)
+     protobuf_c_message_unpack (&novakms__v1__compute_mac_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__compute_mac_response__free_unpacked
+                     (Novakms__V1__ComputeMacResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__compute_mac_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__verify_mac_request__init
+                     (Novakms__V1__VerifyMacRequest         *message)
+{
+  static const Novakms__V1__VerifyMacRequest init_value = NOVAKMS__V1__VERIFY_MAC_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__verify_mac_request__get_packed_size
+                     (const Novakms__V1__VerifyMacRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__verify_mac_request__pack
+                     (const Novakms__V1__VerifyMacRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__verify_mac_request__pack_to_buffer
+                     (const Novakms__V1__VerifyMacRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VerifyMacRequest *
+       novakms__v1__verify_mac_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VerifyMacRequest *)
+     protobuf_c_message_unpack (&novakms__v1__verify_mac_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__verify_mac_request__free_unpacked
+                     (Novakms__V1__VerifyMacRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__verify_mac_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__verify_mac_response__init
+                     (Novakms__V1__VerifyMacResponse         *message)
+{
+  static const Novakms__V1__VerifyMacResponse init_value = NOVAKMS__V1__VERIFY_MAC_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__verify_mac_response__get_packed_size
+                     (const Novakms__V1__VerifyMacResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__verify_mac_response__pack
+                     (const Novakms__V1__VerifyMacResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__verify_mac_response__pack_to_buffer
+                     (const Novakms__V1__VerifyMacResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__verify_mac_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VerifyMacResponse *
+       novakms__v1__verify_mac_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VerifyMacResponse *)
+     protobuf_c_message_unpack (&novakms__v1__verify_mac_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__verify_mac_response__free_unpacked
+                     (Novakms__V1__VerifyMacResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__verify_mac_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__secret_info__init
                      (Novakms__V1__SecretInfo         *message)
 {
@@ -3587,6 +3947,583 @@ const ProtobufCMessageDescriptor novakms__v1__get_public_key_response__descripto
   (ProtobufCMessageInit) novakms__v1__get_public_key_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor novakms__v1__sign_schnorr_request__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digest",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_taproot",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, is_taproot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "script_root",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, script_root),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__sign_schnorr_request__field_indices_by_name[] = {
+  2,   /* field[2] = digest */
+  3,   /* field[3] = is_taproot */
+  0,   /* field[0] = name */
+  4,   /* field[4] = script_root */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__sign_schnorr_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.SignSchnorrRequest",
+  "SignSchnorrRequest",
+  "Novakms__V1__SignSchnorrRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__SignSchnorrRequest),
+  5,
+  novakms__v1__sign_schnorr_request__field_descriptors,
+  novakms__v1__sign_schnorr_request__field_indices_by_name,
+  1,  novakms__v1__sign_schnorr_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__sign_schnorr_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__sign_schnorr_response__field_descriptors[4] =
+{
+  {
+    "signature",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrResponse, signature),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrResponse, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "public_key",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrResponse, public_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "x_only_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrResponse, x_only_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__sign_schnorr_response__field_indices_by_name[] = {
+  2,   /* field[2] = public_key */
+  0,   /* field[0] = signature */
+  1,   /* field[1] = version */
+  3,   /* field[3] = x_only_key */
+};
+static const ProtobufCIntRange novakms__v1__sign_schnorr_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.SignSchnorrResponse",
+  "SignSchnorrResponse",
+  "Novakms__V1__SignSchnorrResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__SignSchnorrResponse),
+  4,
+  novakms__v1__sign_schnorr_response__field_descriptors,
+  novakms__v1__sign_schnorr_response__field_indices_by_name,
+  1,  novakms__v1__sign_schnorr_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__sign_schnorr_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_schnorr_key_request__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_taproot",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, is_taproot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "script_root",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, script_root),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "network",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, network),
+    &novakms__v1__bitcoin_network__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_schnorr_key_request__field_indices_by_name[] = {
+  2,   /* field[2] = is_taproot */
+  0,   /* field[0] = name */
+  4,   /* field[4] = network */
+  3,   /* field[3] = script_root */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__get_schnorr_key_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetSchnorrKeyRequest",
+  "GetSchnorrKeyRequest",
+  "Novakms__V1__GetSchnorrKeyRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetSchnorrKeyRequest),
+  5,
+  novakms__v1__get_schnorr_key_request__field_descriptors,
+  novakms__v1__get_schnorr_key_request__field_indices_by_name,
+  1,  novakms__v1__get_schnorr_key_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_schnorr_key_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_schnorr_key_response__field_descriptors[5] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyResponse, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "public_key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyResponse, public_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "x_only_key",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyResponse, x_only_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_odd_y",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyResponse, has_odd_y),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyResponse, address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_schnorr_key_response__field_indices_by_name[] = {
+  4,   /* field[4] = address */
+  3,   /* field[3] = has_odd_y */
+  1,   /* field[1] = public_key */
+  0,   /* field[0] = version */
+  2,   /* field[2] = x_only_key */
+};
+static const ProtobufCIntRange novakms__v1__get_schnorr_key_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetSchnorrKeyResponse",
+  "GetSchnorrKeyResponse",
+  "Novakms__V1__GetSchnorrKeyResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetSchnorrKeyResponse),
+  5,
+  novakms__v1__get_schnorr_key_response__field_descriptors,
+  novakms__v1__get_schnorr_key_response__field_indices_by_name,
+  1,  novakms__v1__get_schnorr_key_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_schnorr_key_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__compute_mac_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ComputeMacRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ComputeMacRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ComputeMacRequest, message),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__compute_mac_request__field_indices_by_name[] = {
+  2,   /* field[2] = message */
+  0,   /* field[0] = name */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__compute_mac_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__compute_mac_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ComputeMacRequest",
+  "ComputeMacRequest",
+  "Novakms__V1__ComputeMacRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__ComputeMacRequest),
+  3,
+  novakms__v1__compute_mac_request__field_descriptors,
+  novakms__v1__compute_mac_request__field_indices_by_name,
+  1,  novakms__v1__compute_mac_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__compute_mac_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__compute_mac_response__field_descriptors[2] =
+{
+  {
+    "mac",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ComputeMacResponse, mac),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ComputeMacResponse, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__compute_mac_response__field_indices_by_name[] = {
+  0,   /* field[0] = mac */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__compute_mac_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__compute_mac_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ComputeMacResponse",
+  "ComputeMacResponse",
+  "Novakms__V1__ComputeMacResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__ComputeMacResponse),
+  2,
+  novakms__v1__compute_mac_response__field_descriptors,
+  novakms__v1__compute_mac_response__field_indices_by_name,
+  1,  novakms__v1__compute_mac_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__compute_mac_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__verify_mac_request__field_descriptors[4] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VerifyMacRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VerifyMacRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VerifyMacRequest, message),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "mac",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VerifyMacRequest, mac),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__verify_mac_request__field_indices_by_name[] = {
+  3,   /* field[3] = mac */
+  2,   /* field[2] = message */
+  0,   /* field[0] = name */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__verify_mac_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__verify_mac_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VerifyMacRequest",
+  "VerifyMacRequest",
+  "Novakms__V1__VerifyMacRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__VerifyMacRequest),
+  4,
+  novakms__v1__verify_mac_request__field_descriptors,
+  novakms__v1__verify_mac_request__field_indices_by_name,
+  1,  novakms__v1__verify_mac_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__verify_mac_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__verify_mac_response__field_descriptors[1] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VerifyMacResponse, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__verify_mac_response__field_indices_by_name[] = {
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange novakms__v1__verify_mac_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__verify_mac_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VerifyMacResponse",
+  "VerifyMacResponse",
+  "Novakms__V1__VerifyMacResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__VerifyMacResponse),
+  1,
+  novakms__v1__verify_mac_response__field_descriptors,
+  novakms__v1__verify_mac_response__field_indices_by_name,
+  1,  novakms__v1__verify_mac_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__verify_mac_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor novakms__v1__secret_info__field_descriptors[5] =
 {
   {
@@ -3957,7 +4894,7 @@ const ProtobufCMessageDescriptor novakms__v1__prove_signer_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__prove_signer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue novakms__v1__key_type__enum_values_by_number[6] =
+static const ProtobufCEnumValue novakms__v1__key_type__enum_values_by_number[7] =
 {
   { "KEY_TYPE_UNSPECIFIED", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED", 0 },
   { "KEY_TYPE_XAES_256_GCM", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_XAES_256_GCM", 1 },
@@ -3965,14 +4902,16 @@ static const ProtobufCEnumValue novakms__v1__key_type__enum_values_by_number[6] 
   { "KEY_TYPE_ED25519", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_ED25519", 3 },
   { "KEY_TYPE_P256", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_P256", 4 },
   { "KEY_TYPE_AGE", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_AGE", 5 },
+  { "KEY_TYPE_HMAC_SHA256", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_HMAC_SHA256", 6 },
 };
 static const ProtobufCIntRange novakms__v1__key_type__value_ranges[] = {
-{0, 0},{0, 6}
+{0, 0},{0, 7}
 };
-static const ProtobufCEnumValueIndex novakms__v1__key_type__enum_values_by_name[6] =
+static const ProtobufCEnumValueIndex novakms__v1__key_type__enum_values_by_name[7] =
 {
   { "KEY_TYPE_AGE", 5 },
   { "KEY_TYPE_ED25519", 3 },
+  { "KEY_TYPE_HMAC_SHA256", 6 },
   { "KEY_TYPE_P256", 4 },
   { "KEY_TYPE_SECP256K1", 2 },
   { "KEY_TYPE_UNSPECIFIED", 0 },
@@ -3985,15 +4924,47 @@ const ProtobufCEnumDescriptor novakms__v1__key_type__descriptor =
   "KeyType",
   "Novakms__V1__KeyType",
   "novakms.v1",
-  6,
+  7,
   novakms__v1__key_type__enum_values_by_number,
-  6,
+  7,
   novakms__v1__key_type__enum_values_by_name,
   1,
   novakms__v1__key_type__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[17] =
+static const ProtobufCEnumValue novakms__v1__bitcoin_network__enum_values_by_number[4] =
+{
+  { "BITCOIN_NETWORK_MAINNET", "NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_MAINNET", 0 },
+  { "BITCOIN_NETWORK_TESTNET", "NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_TESTNET", 1 },
+  { "BITCOIN_NETWORK_SIGNET", "NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_SIGNET", 2 },
+  { "BITCOIN_NETWORK_REGTEST", "NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_REGTEST", 3 },
+};
+static const ProtobufCIntRange novakms__v1__bitcoin_network__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex novakms__v1__bitcoin_network__enum_values_by_name[4] =
+{
+  { "BITCOIN_NETWORK_MAINNET", 0 },
+  { "BITCOIN_NETWORK_REGTEST", 3 },
+  { "BITCOIN_NETWORK_SIGNET", 2 },
+  { "BITCOIN_NETWORK_TESTNET", 1 },
+};
+const ProtobufCEnumDescriptor novakms__v1__bitcoin_network__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "novakms.v1.BitcoinNetwork",
+  "BitcoinNetwork",
+  "Novakms__V1__BitcoinNetwork",
+  "novakms.v1",
+  4,
+  novakms__v1__bitcoin_network__enum_values_by_number,
+  4,
+  novakms__v1__bitcoin_network__enum_values_by_name,
+  1,
+  novakms__v1__bitcoin_network__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[21] =
 {
   { "CreateKey", &novakms__v1__create_key_request__descriptor, &novakms__v1__create_key_response__descriptor },
   { "DescribeKey", &novakms__v1__describe_key_request__descriptor, &novakms__v1__describe_key_response__descriptor },
@@ -4009,6 +4980,10 @@ static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descript
   { "BatchRewrap", &novakms__v1__batch_cipher_request__descriptor, &novakms__v1__batch_cipher_response__descriptor },
   { "Sign", &novakms__v1__sign_request__descriptor, &novakms__v1__sign_response__descriptor },
   { "GetPublicKey", &novakms__v1__get_public_key_request__descriptor, &novakms__v1__get_public_key_response__descriptor },
+  { "SignSchnorr", &novakms__v1__sign_schnorr_request__descriptor, &novakms__v1__sign_schnorr_response__descriptor },
+  { "GetSchnorrKey", &novakms__v1__get_schnorr_key_request__descriptor, &novakms__v1__get_schnorr_key_response__descriptor },
+  { "ComputeMac", &novakms__v1__compute_mac_request__descriptor, &novakms__v1__compute_mac_response__descriptor },
+  { "VerifyMac", &novakms__v1__verify_mac_request__descriptor, &novakms__v1__verify_mac_response__descriptor },
   { "GetSecret", &novakms__v1__get_secret_request__descriptor, &novakms__v1__get_secret_response__descriptor },
   { "ListSecrets", &novakms__v1__list_secrets_request__descriptor, &novakms__v1__list_secrets_response__descriptor },
   { "ProveSigner", &novakms__v1__prove_signer_request__descriptor, &novakms__v1__prove_signer_response__descriptor },
@@ -4017,6 +4992,7 @@ const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   10,        /* BatchDecrypt */
   9,        /* BatchEncrypt */
   11,        /* BatchRewrap */
+  16,        /* ComputeMac */
   0,        /* CreateKey */
   6,        /* Decrypt */
   1,        /* DescribeKey */
@@ -4024,13 +5000,16 @@ const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   5,        /* Encrypt */
   8,        /* GenerateDataKey */
   13,        /* GetPublicKey */
-  14,        /* GetSecret */
+  15,        /* GetSchnorrKey */
+  18,        /* GetSecret */
   2,        /* ListKeys */
-  15,        /* ListSecrets */
-  16,        /* ProveSigner */
+  19,        /* ListSecrets */
+  20,        /* ProveSigner */
   7,        /* Rewrap */
   3,        /* RotateKey */
-  12         /* Sign */
+  12,        /* Sign */
+  14,        /* SignSchnorr */
+  17         /* VerifyMac */
 };
 const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor =
 {
@@ -4039,7 +5018,7 @@ const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor =
   "KeyService",
   "Novakms__V1__KeyService",
   "novakms.v1",
-  17,
+  21,
   novakms__v1__key_service__method_descriptors,
   novakms__v1__key_service__method_indices_by_name
 };
@@ -4155,13 +5134,45 @@ void novakms__v1__key_service__get_public_key(ProtobufCService *service,
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
   service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void novakms__v1__key_service__sign_schnorr(ProtobufCService *service,
+                                            const Novakms__V1__SignSchnorrRequest *input,
+                                            Novakms__V1__SignSchnorrResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__get_schnorr_key(ProtobufCService *service,
+                                               const Novakms__V1__GetSchnorrKeyRequest *input,
+                                               Novakms__V1__GetSchnorrKeyResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__compute_mac(ProtobufCService *service,
+                                           const Novakms__V1__ComputeMacRequest *input,
+                                           Novakms__V1__ComputeMacResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__verify_mac(ProtobufCService *service,
+                                          const Novakms__V1__VerifyMacRequest *input,
+                                          Novakms__V1__VerifyMacResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void novakms__v1__key_service__get_secret(ProtobufCService *service,
                                           const Novakms__V1__GetSecretRequest *input,
                                           Novakms__V1__GetSecretResponse_Closure closure,
                                           void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__list_secrets(ProtobufCService *service,
                                             const Novakms__V1__ListSecretsRequest *input,
@@ -4169,7 +5180,7 @@ void novakms__v1__key_service__list_secrets(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__prove_signer(ProtobufCService *service,
                                             const Novakms__V1__ProveSignerRequest *input,
@@ -4177,7 +5188,7 @@ void novakms__v1__key_service__prove_signer(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 20, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
                                      Novakms__V1__KeyService_ServiceDestroy destroy)

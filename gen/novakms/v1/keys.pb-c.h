@@ -45,6 +45,14 @@ typedef struct Novakms__V1__SignResponse Novakms__V1__SignResponse;
 typedef struct Novakms__V1__GetPublicKeyRequest Novakms__V1__GetPublicKeyRequest;
 typedef struct Novakms__V1__GetPublishedKeyRequest Novakms__V1__GetPublishedKeyRequest;
 typedef struct Novakms__V1__GetPublicKeyResponse Novakms__V1__GetPublicKeyResponse;
+typedef struct Novakms__V1__SignSchnorrRequest Novakms__V1__SignSchnorrRequest;
+typedef struct Novakms__V1__SignSchnorrResponse Novakms__V1__SignSchnorrResponse;
+typedef struct Novakms__V1__GetSchnorrKeyRequest Novakms__V1__GetSchnorrKeyRequest;
+typedef struct Novakms__V1__GetSchnorrKeyResponse Novakms__V1__GetSchnorrKeyResponse;
+typedef struct Novakms__V1__ComputeMacRequest Novakms__V1__ComputeMacRequest;
+typedef struct Novakms__V1__ComputeMacResponse Novakms__V1__ComputeMacResponse;
+typedef struct Novakms__V1__VerifyMacRequest Novakms__V1__VerifyMacRequest;
+typedef struct Novakms__V1__VerifyMacResponse Novakms__V1__VerifyMacResponse;
 typedef struct Novakms__V1__SecretInfo Novakms__V1__SecretInfo;
 typedef struct Novakms__V1__GetSecretRequest Novakms__V1__GetSecretRequest;
 typedef struct Novakms__V1__GetSecretResponse Novakms__V1__GetSecretResponse;
@@ -66,7 +74,7 @@ typedef enum _Novakms__V1__KeyType {
    */
   NOVAKMS__V1__KEY_TYPE__KEY_TYPE_XAES_256_GCM = 1,
   /*
-   * "secp256k1": ECDSA as in Ethereum and Bitcoin.
+   * "secp256k1": ECDSA as in Ethereum and Bitcoin, and BIP 340.
    */
   NOVAKMS__V1__KEY_TYPE__KEY_TYPE_SECP256K1 = 2,
   /*
@@ -80,9 +88,32 @@ typedef enum _Novakms__V1__KeyType {
   /*
    * "age": an X25519 recipient of age files.
    */
-  NOVAKMS__V1__KEY_TYPE__KEY_TYPE_AGE = 5
+  NOVAKMS__V1__KEY_TYPE__KEY_TYPE_AGE = 5,
+  /*
+   * "hmac-sha256": message authentication, RFC 2104. Nodes up to release 0.3.0 cannot use such a key.
+   */
+  NOVAKMS__V1__KEY_TYPE__KEY_TYPE_HMAC_SHA256 = 6
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__KEY_TYPE)
 } Novakms__V1__KeyType;
+typedef enum _Novakms__V1__BitcoinNetwork {
+  /*
+   * "bc1p..."
+   */
+  NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_MAINNET = 0,
+  /*
+   * "tb1p...", for testnet3 and testnet4.
+   */
+  NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_TESTNET = 1,
+  /*
+   * "tb1p..."
+   */
+  NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_SIGNET = 2,
+  /*
+   * "bcrt1p..."
+   */
+  NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_REGTEST = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__BITCOIN_NETWORK)
+} Novakms__V1__BitcoinNetwork;
 
 /* --- messages --- */
 
@@ -151,7 +182,7 @@ struct  Novakms__V1__CreateKeyRequest
   char *name;
   Novakms__V1__KeyType type;
   /*
-   * Not for XAES_256_GCM, which has no public key.
+   * Not for XAES_256_GCM and HMAC_SHA256, which have no public key.
    */
   protobuf_c_boolean is_public;
   /*
@@ -608,6 +639,156 @@ struct  Novakms__V1__GetPublicKeyResponse
 #define NOVAKMS__V1__GET_PUBLIC_KEY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_public_key_response__descriptor) \
     , 0, {0,NULL}, 0, 0, (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Novakms__V1__SignSchnorrRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  uint32_t version;
+  /*
+   * 32 bytes: a transaction's signature hash, or a Nostr event's id.
+   */
+  ProtobufCBinaryData digest;
+  /*
+   * Signs with the Taproot output key of BIP 341, in place of the key itself.
+   */
+  protobuf_c_boolean is_taproot;
+  /*
+   * The Merkle root of the output's scripts, 32 bytes. Empty for an output without scripts (BIP 86). Needs is_taproot.
+   */
+  ProtobufCBinaryData script_root;
+};
+#define NOVAKMS__V1__SIGN_SCHNORR_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__sign_schnorr_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, {0,NULL} }
+
+
+struct  Novakms__V1__SignSchnorrResponse
+{
+  ProtobufCMessage base;
+  /*
+   * 64 bytes. The nonce is randomized, so two signatures of one digest differ.
+   */
+  ProtobufCBinaryData signature;
+  uint32_t version;
+  /*
+   * As in GetSchnorrKeyResponse.
+   */
+  ProtobufCBinaryData public_key;
+  ProtobufCBinaryData x_only_key;
+};
+#define NOVAKMS__V1__SIGN_SCHNORR_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__sign_schnorr_response__descriptor) \
+    , {0,NULL}, 0, {0,NULL}, {0,NULL} }
+
+
+struct  Novakms__V1__GetSchnorrKeyRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  uint32_t version;
+  /*
+   * As in SignSchnorrRequest.
+   */
+  protobuf_c_boolean is_taproot;
+  ProtobufCBinaryData script_root;
+  Novakms__V1__BitcoinNetwork network;
+};
+#define NOVAKMS__V1__GET_SCHNORR_KEY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_schnorr_key_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, {0,NULL}, NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_MAINNET }
+
+
+struct  Novakms__V1__GetSchnorrKeyResponse
+{
+  ProtobufCMessage base;
+  uint32_t version;
+  /*
+   * The key itself, as in GetPublicKeyResponse. Bytes 1 to 32 are a Taproot output's internal key.
+   */
+  ProtobufCBinaryData public_key;
+  /*
+   * The 32 bytes that verify the signatures. With is_taproot, the output key.
+   */
+  ProtobufCBinaryData x_only_key;
+  /*
+   * Whether that key's y is odd, which the control block of a script path needs.
+   */
+  protobuf_c_boolean has_odd_y;
+  /*
+   * The output's address (BIP 350). Empty without is_taproot.
+   */
+  char *address;
+};
+#define NOVAKMS__V1__GET_SCHNORR_KEY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_schnorr_key_response__descriptor) \
+    , 0, {0,NULL}, {0,NULL}, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Novakms__V1__ComputeMacRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * 0: the newest, also for a child key.
+   */
+  uint32_t version;
+  /*
+   * At most 1 MiB.
+   */
+  ProtobufCBinaryData message;
+};
+#define NOVAKMS__V1__COMPUTE_MAC_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__compute_mac_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
+
+
+struct  Novakms__V1__ComputeMacResponse
+{
+  ProtobufCMessage base;
+  /*
+   * 37 bytes: 0x01, the version in 4 bytes (big-endian), and the bare HMAC-SHA-256 of the message. It names its
+   * version, so it stays verifiable after a rotation. Whoever keeps only the last 32 bytes must keep the version too.
+   */
+  ProtobufCBinaryData mac;
+  uint32_t version;
+};
+#define NOVAKMS__V1__COMPUTE_MAC_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__compute_mac_response__descriptor) \
+    , {0,NULL}, 0 }
+
+
+struct  Novakms__V1__VerifyMacRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * Required for a bare MAC. Otherwise 0, or the only version that is accepted.
+   */
+  uint32_t version;
+  ProtobufCBinaryData message;
+  /*
+   * As ComputeMac returned it, or its last 32 bytes.
+   */
+  ProtobufCBinaryData mac;
+};
+#define NOVAKMS__V1__VERIFY_MAC_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__verify_mac_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, {0,NULL} }
+
+
+struct  Novakms__V1__VerifyMacResponse
+{
+  ProtobufCMessage base;
+  /*
+   * The version that verified the MAC.
+   */
+  uint32_t version;
+};
+#define NOVAKMS__V1__VERIFY_MAC_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__verify_mac_response__descriptor) \
+    , 0 }
 
 
 struct  Novakms__V1__SecretInfo
@@ -1255,6 +1436,158 @@ Novakms__V1__GetPublicKeyResponse *
 void   novakms__v1__get_public_key_response__free_unpacked
                      (Novakms__V1__GetPublicKeyResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__SignSchnorrRequest methods */
+void   novakms__v1__sign_schnorr_request__init
+                     (Novakms__V1__SignSchnorrRequest         *message);
+size_t novakms__v1__sign_schnorr_request__get_packed_size
+                     (const Novakms__V1__SignSchnorrRequest   *message);
+size_t novakms__v1__sign_schnorr_request__pack
+                     (const Novakms__V1__SignSchnorrRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__sign_schnorr_request__pack_to_buffer
+                     (const Novakms__V1__SignSchnorrRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__SignSchnorrRequest *
+       novakms__v1__sign_schnorr_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__sign_schnorr_request__free_unpacked
+                     (Novakms__V1__SignSchnorrRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__SignSchnorrResponse methods */
+void   novakms__v1__sign_schnorr_response__init
+                     (Novakms__V1__SignSchnorrResponse         *message);
+size_t novakms__v1__sign_schnorr_response__get_packed_size
+                     (const Novakms__V1__SignSchnorrResponse   *message);
+size_t novakms__v1__sign_schnorr_response__pack
+                     (const Novakms__V1__SignSchnorrResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__sign_schnorr_response__pack_to_buffer
+                     (const Novakms__V1__SignSchnorrResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__SignSchnorrResponse *
+       novakms__v1__sign_schnorr_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__sign_schnorr_response__free_unpacked
+                     (Novakms__V1__SignSchnorrResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetSchnorrKeyRequest methods */
+void   novakms__v1__get_schnorr_key_request__init
+                     (Novakms__V1__GetSchnorrKeyRequest         *message);
+size_t novakms__v1__get_schnorr_key_request__get_packed_size
+                     (const Novakms__V1__GetSchnorrKeyRequest   *message);
+size_t novakms__v1__get_schnorr_key_request__pack
+                     (const Novakms__V1__GetSchnorrKeyRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_schnorr_key_request__pack_to_buffer
+                     (const Novakms__V1__GetSchnorrKeyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetSchnorrKeyRequest *
+       novakms__v1__get_schnorr_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_schnorr_key_request__free_unpacked
+                     (Novakms__V1__GetSchnorrKeyRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetSchnorrKeyResponse methods */
+void   novakms__v1__get_schnorr_key_response__init
+                     (Novakms__V1__GetSchnorrKeyResponse         *message);
+size_t novakms__v1__get_schnorr_key_response__get_packed_size
+                     (const Novakms__V1__GetSchnorrKeyResponse   *message);
+size_t novakms__v1__get_schnorr_key_response__pack
+                     (const Novakms__V1__GetSchnorrKeyResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_schnorr_key_response__pack_to_buffer
+                     (const Novakms__V1__GetSchnorrKeyResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetSchnorrKeyResponse *
+       novakms__v1__get_schnorr_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_schnorr_key_response__free_unpacked
+                     (Novakms__V1__GetSchnorrKeyResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ComputeMacRequest methods */
+void   novakms__v1__compute_mac_request__init
+                     (Novakms__V1__ComputeMacRequest         *message);
+size_t novakms__v1__compute_mac_request__get_packed_size
+                     (const Novakms__V1__ComputeMacRequest   *message);
+size_t novakms__v1__compute_mac_request__pack
+                     (const Novakms__V1__ComputeMacRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__compute_mac_request__pack_to_buffer
+                     (const Novakms__V1__ComputeMacRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ComputeMacRequest *
+       novakms__v1__compute_mac_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__compute_mac_request__free_unpacked
+                     (Novakms__V1__ComputeMacRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ComputeMacResponse methods */
+void   novakms__v1__compute_mac_response__init
+                     (Novakms__V1__ComputeMacResponse         *message);
+size_t novakms__v1__compute_mac_response__get_packed_size
+                     (const Novakms__V1__ComputeMacResponse   *message);
+size_t novakms__v1__compute_mac_response__pack
+                     (const Novakms__V1__ComputeMacResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__compute_mac_response__pack_to_buffer
+                     (const Novakms__V1__ComputeMacResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ComputeMacResponse *
+       novakms__v1__compute_mac_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__compute_mac_response__free_unpacked
+                     (Novakms__V1__ComputeMacResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__VerifyMacRequest methods */
+void   novakms__v1__verify_mac_request__init
+                     (Novakms__V1__VerifyMacRequest         *message);
+size_t novakms__v1__verify_mac_request__get_packed_size
+                     (const Novakms__V1__VerifyMacRequest   *message);
+size_t novakms__v1__verify_mac_request__pack
+                     (const Novakms__V1__VerifyMacRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__verify_mac_request__pack_to_buffer
+                     (const Novakms__V1__VerifyMacRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__VerifyMacRequest *
+       novakms__v1__verify_mac_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__verify_mac_request__free_unpacked
+                     (Novakms__V1__VerifyMacRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__VerifyMacResponse methods */
+void   novakms__v1__verify_mac_response__init
+                     (Novakms__V1__VerifyMacResponse         *message);
+size_t novakms__v1__verify_mac_response__get_packed_size
+                     (const Novakms__V1__VerifyMacResponse   *message);
+size_t novakms__v1__verify_mac_response__pack
+                     (const Novakms__V1__VerifyMacResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__verify_mac_response__pack_to_buffer
+                     (const Novakms__V1__VerifyMacResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__VerifyMacResponse *
+       novakms__v1__verify_mac_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__verify_mac_response__free_unpacked
+                     (Novakms__V1__VerifyMacResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__SecretInfo methods */
 void   novakms__v1__secret_info__init
                      (Novakms__V1__SecretInfo         *message);
@@ -1477,6 +1810,30 @@ typedef void (*Novakms__V1__GetPublishedKeyRequest_Closure)
 typedef void (*Novakms__V1__GetPublicKeyResponse_Closure)
                  (const Novakms__V1__GetPublicKeyResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__SignSchnorrRequest_Closure)
+                 (const Novakms__V1__SignSchnorrRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__SignSchnorrResponse_Closure)
+                 (const Novakms__V1__SignSchnorrResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetSchnorrKeyRequest_Closure)
+                 (const Novakms__V1__GetSchnorrKeyRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetSchnorrKeyResponse_Closure)
+                 (const Novakms__V1__GetSchnorrKeyResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ComputeMacRequest_Closure)
+                 (const Novakms__V1__ComputeMacRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ComputeMacResponse_Closure)
+                 (const Novakms__V1__ComputeMacResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__VerifyMacRequest_Closure)
+                 (const Novakms__V1__VerifyMacRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__VerifyMacResponse_Closure)
+                 (const Novakms__V1__VerifyMacResponse *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__SecretInfo_Closure)
                  (const Novakms__V1__SecretInfo *message,
                   void *closure_data);
@@ -1561,6 +1918,22 @@ struct Novakms__V1__KeyService_Service
                          const Novakms__V1__GetPublicKeyRequest *input,
                          Novakms__V1__GetPublicKeyResponse_Closure closure,
                          void *closure_data);
+  void (*sign_schnorr)(Novakms__V1__KeyService_Service *service,
+                       const Novakms__V1__SignSchnorrRequest *input,
+                       Novakms__V1__SignSchnorrResponse_Closure closure,
+                       void *closure_data);
+  void (*get_schnorr_key)(Novakms__V1__KeyService_Service *service,
+                          const Novakms__V1__GetSchnorrKeyRequest *input,
+                          Novakms__V1__GetSchnorrKeyResponse_Closure closure,
+                          void *closure_data);
+  void (*compute_mac)(Novakms__V1__KeyService_Service *service,
+                      const Novakms__V1__ComputeMacRequest *input,
+                      Novakms__V1__ComputeMacResponse_Closure closure,
+                      void *closure_data);
+  void (*verify_mac)(Novakms__V1__KeyService_Service *service,
+                     const Novakms__V1__VerifyMacRequest *input,
+                     Novakms__V1__VerifyMacResponse_Closure closure,
+                     void *closure_data);
   void (*get_secret)(Novakms__V1__KeyService_Service *service,
                      const Novakms__V1__GetSecretRequest *input,
                      Novakms__V1__GetSecretResponse_Closure closure,
@@ -1595,6 +1968,10 @@ void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
       function_prefix__ ## batch_rewrap,\
       function_prefix__ ## sign,\
       function_prefix__ ## get_public_key,\
+      function_prefix__ ## sign_schnorr,\
+      function_prefix__ ## get_schnorr_key,\
+      function_prefix__ ## compute_mac,\
+      function_prefix__ ## verify_mac,\
       function_prefix__ ## get_secret,\
       function_prefix__ ## list_secrets,\
       function_prefix__ ## prove_signer  }
@@ -1654,6 +2031,22 @@ void novakms__v1__key_service__get_public_key(ProtobufCService *service,
                                               const Novakms__V1__GetPublicKeyRequest *input,
                                               Novakms__V1__GetPublicKeyResponse_Closure closure,
                                               void *closure_data);
+void novakms__v1__key_service__sign_schnorr(ProtobufCService *service,
+                                            const Novakms__V1__SignSchnorrRequest *input,
+                                            Novakms__V1__SignSchnorrResponse_Closure closure,
+                                            void *closure_data);
+void novakms__v1__key_service__get_schnorr_key(ProtobufCService *service,
+                                               const Novakms__V1__GetSchnorrKeyRequest *input,
+                                               Novakms__V1__GetSchnorrKeyResponse_Closure closure,
+                                               void *closure_data);
+void novakms__v1__key_service__compute_mac(ProtobufCService *service,
+                                           const Novakms__V1__ComputeMacRequest *input,
+                                           Novakms__V1__ComputeMacResponse_Closure closure,
+                                           void *closure_data);
+void novakms__v1__key_service__verify_mac(ProtobufCService *service,
+                                          const Novakms__V1__VerifyMacRequest *input,
+                                          Novakms__V1__VerifyMacResponse_Closure closure,
+                                          void *closure_data);
 void novakms__v1__key_service__get_secret(ProtobufCService *service,
                                           const Novakms__V1__GetSecretRequest *input,
                                           Novakms__V1__GetSecretResponse_Closure closure,
@@ -1691,6 +2084,7 @@ void novakms__v1__public_key_service__get_published_key(ProtobufCService *servic
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    novakms__v1__key_type__descriptor;
+extern const ProtobufCEnumDescriptor    novakms__v1__bitcoin_network__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__version_run__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__create_key_request__descriptor;
@@ -1720,6 +2114,14 @@ extern const ProtobufCMessageDescriptor novakms__v1__sign_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_public_key_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_published_key_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_public_key_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__compute_mac_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__compute_mac_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__verify_mac_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__verify_mac_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__secret_info__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_secret_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_secret_response__descriptor;

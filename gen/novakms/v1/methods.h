@@ -121,6 +121,18 @@ typedef Novakms__V1__SignResponse KeyService_Sign_Out;
 extern const struct method_row method_KeyService_GetPublicKey;
 typedef Novakms__V1__GetPublicKeyRequest KeyService_GetPublicKey_In;
 typedef Novakms__V1__GetPublicKeyResponse KeyService_GetPublicKey_Out;
+extern const struct method_row method_KeyService_SignSchnorr;
+typedef Novakms__V1__SignSchnorrRequest KeyService_SignSchnorr_In;
+typedef Novakms__V1__SignSchnorrResponse KeyService_SignSchnorr_Out;
+extern const struct method_row method_KeyService_GetSchnorrKey;
+typedef Novakms__V1__GetSchnorrKeyRequest KeyService_GetSchnorrKey_In;
+typedef Novakms__V1__GetSchnorrKeyResponse KeyService_GetSchnorrKey_Out;
+extern const struct method_row method_KeyService_ComputeMac;
+typedef Novakms__V1__ComputeMacRequest KeyService_ComputeMac_In;
+typedef Novakms__V1__ComputeMacResponse KeyService_ComputeMac_Out;
+extern const struct method_row method_KeyService_VerifyMac;
+typedef Novakms__V1__VerifyMacRequest KeyService_VerifyMac_In;
+typedef Novakms__V1__VerifyMacResponse KeyService_VerifyMac_Out;
 extern const struct method_row method_KeyService_GetSecret;
 typedef Novakms__V1__GetSecretRequest KeyService_GetSecret_In;
 typedef Novakms__V1__GetSecretResponse KeyService_GetSecret_Out;
@@ -257,6 +269,10 @@ extern const struct method_row method_Health_Watch;
     X(KeyService_BatchRewrap, &novakms__v1__key_service__descriptor) \
     X(KeyService_Sign, &novakms__v1__key_service__descriptor) \
     X(KeyService_GetPublicKey, &novakms__v1__key_service__descriptor) \
+    X(KeyService_SignSchnorr, &novakms__v1__key_service__descriptor) \
+    X(KeyService_GetSchnorrKey, &novakms__v1__key_service__descriptor) \
+    X(KeyService_ComputeMac, &novakms__v1__key_service__descriptor) \
+    X(KeyService_VerifyMac, &novakms__v1__key_service__descriptor) \
     X(KeyService_GetSecret, &novakms__v1__key_service__descriptor) \
     X(KeyService_ListSecrets, &novakms__v1__key_service__descriptor) \
     X(KeyService_ProveSigner, &novakms__v1__key_service__descriptor) \

@@ -9,8 +9,8 @@
 // space, # and :, and the whole name has at most 255 bytes. Signing and public keys of a child require a
 // version. CreateKey, RotateKey and DisableKey refuse a child, as do nodes of 0.2.0 in every call.
 //
-// Sign, GetPublicKey, Decrypt, Rewrap and their batches also accept NAME@GENERATION, and for a key
-// pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request or
+// Calls that sign, return public keys, compute or verify MACs, decrypt or rewrap also accept NAME@GENERATION, and for a key
+// pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request, the MAC or
 // the ciphertext must name the version. Never take the generation from a ciphertext.
 // For a child, write NAME@GENERATION#CONTEXT.
 //
@@ -60,6 +60,10 @@ const (
 	KeyService_BatchRewrap_FullMethodName     = "/novakms.v1.KeyService/BatchRewrap"
 	KeyService_Sign_FullMethodName            = "/novakms.v1.KeyService/Sign"
 	KeyService_GetPublicKey_FullMethodName    = "/novakms.v1.KeyService/GetPublicKey"
+	KeyService_SignSchnorr_FullMethodName     = "/novakms.v1.KeyService/SignSchnorr"
+	KeyService_GetSchnorrKey_FullMethodName   = "/novakms.v1.KeyService/GetSchnorrKey"
+	KeyService_ComputeMac_FullMethodName      = "/novakms.v1.KeyService/ComputeMac"
+	KeyService_VerifyMac_FullMethodName       = "/novakms.v1.KeyService/VerifyMac"
 	KeyService_GetSecret_FullMethodName       = "/novakms.v1.KeyService/GetSecret"
 	KeyService_ListSecrets_FullMethodName     = "/novakms.v1.KeyService/ListSecrets"
 	KeyService_ProveSigner_FullMethodName     = "/novakms.v1.KeyService/ProveSigner"
@@ -98,6 +102,15 @@ type KeyServiceClient interface {
 	Sign(ctx context.Context, in *SignRequest, opts ...grpc.CallOption) (*SignResponse, error)
 	// Returns a public key of the caller's app, with the cluster's signed statement.
 	GetPublicKey(ctx context.Context, in *GetPublicKeyRequest, opts ...grpc.CallOption) (*GetPublicKeyResponse, error)
+	// Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
+	SignSchnorr(ctx context.Context, in *SignSchnorrRequest, opts ...grpc.CallOption) (*SignSchnorrResponse, error)
+	// Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
+	GetSchnorrKey(ctx context.Context, in *GetSchnorrKeyRequest, opts ...grpc.CallOption) (*GetSchnorrKeyResponse, error)
+	// Authenticates a message with an HMAC_SHA256 key.
+	ComputeMac(ctx context.Context, in *ComputeMacRequest, opts ...grpc.CallOption) (*ComputeMacResponse, error)
+	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
+	// application. The comparison takes constant time.
+	VerifyMac(ctx context.Context, in *VerifyMacRequest, opts ...grpc.CallOption) (*VerifyMacResponse, error)
 	// Reads a secret that the application's owner or a delegate has stored.
 	GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error)
 	// Lists secrets in the byte order of their names, without their values.
@@ -242,6 +255,42 @@ func (c *keyServiceClient) GetPublicKey(ctx context.Context, in *GetPublicKeyReq
 	return out, nil
 }
 
+func (c *keyServiceClient) SignSchnorr(ctx context.Context, in *SignSchnorrRequest, opts ...grpc.CallOption) (*SignSchnorrResponse, error) {
+	out := new(SignSchnorrResponse)
+	err := c.cc.Invoke(ctx, KeyService_SignSchnorr_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keyServiceClient) GetSchnorrKey(ctx context.Context, in *GetSchnorrKeyRequest, opts ...grpc.CallOption) (*GetSchnorrKeyResponse, error) {
+	out := new(GetSchnorrKeyResponse)
+	err := c.cc.Invoke(ctx, KeyService_GetSchnorrKey_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keyServiceClient) ComputeMac(ctx context.Context, in *ComputeMacRequest, opts ...grpc.CallOption) (*ComputeMacResponse, error) {
+	out := new(ComputeMacResponse)
+	err := c.cc.Invoke(ctx, KeyService_ComputeMac_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keyServiceClient) VerifyMac(ctx context.Context, in *VerifyMacRequest, opts ...grpc.CallOption) (*VerifyMacResponse, error) {
+	out := new(VerifyMacResponse)
+	err := c.cc.Invoke(ctx, KeyService_VerifyMac_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *keyServiceClient) GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error) {
 	out := new(GetSecretResponse)
 	err := c.cc.Invoke(ctx, KeyService_GetSecret_FullMethodName, in, out, opts...)
@@ -302,6 +351,15 @@ type KeyServiceServer interface {
 	Sign(context.Context, *SignRequest) (*SignResponse, error)
 	// Returns a public key of the caller's app, with the cluster's signed statement.
 	GetPublicKey(context.Context, *GetPublicKeyRequest) (*GetPublicKeyResponse, error)
+	// Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
+	SignSchnorr(context.Context, *SignSchnorrRequest) (*SignSchnorrResponse, error)
+	// Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
+	GetSchnorrKey(context.Context, *GetSchnorrKeyRequest) (*GetSchnorrKeyResponse, error)
+	// Authenticates a message with an HMAC_SHA256 key.
+	ComputeMac(context.Context, *ComputeMacRequest) (*ComputeMacResponse, error)
+	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
+	// application. The comparison takes constant time.
+	VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error)
 	// Reads a secret that the application's owner or a delegate has stored.
 	GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error)
 	// Lists secrets in the byte order of their names, without their values.
@@ -358,6 +416,18 @@ func (UnimplementedKeyServiceServer) Sign(context.Context, *SignRequest) (*SignR
 }
 func (UnimplementedKeyServiceServer) GetPublicKey(context.Context, *GetPublicKeyRequest) (*GetPublicKeyResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetPublicKey not implemented")
+}
+func (UnimplementedKeyServiceServer) SignSchnorr(context.Context, *SignSchnorrRequest) (*SignSchnorrResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method SignSchnorr not implemented")
+}
+func (UnimplementedKeyServiceServer) GetSchnorrKey(context.Context, *GetSchnorrKeyRequest) (*GetSchnorrKeyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetSchnorrKey not implemented")
+}
+func (UnimplementedKeyServiceServer) ComputeMac(context.Context, *ComputeMacRequest) (*ComputeMacResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ComputeMac not implemented")
+}
+func (UnimplementedKeyServiceServer) VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method VerifyMac not implemented")
 }
 func (UnimplementedKeyServiceServer) GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetSecret not implemented")
@@ -633,6 +703,78 @@ func _KeyService_GetPublicKey_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KeyService_SignSchnorr_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SignSchnorrRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).SignSchnorr(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_SignSchnorr_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).SignSchnorr(ctx, req.(*SignSchnorrRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KeyService_GetSchnorrKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetSchnorrKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).GetSchnorrKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_GetSchnorrKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).GetSchnorrKey(ctx, req.(*GetSchnorrKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KeyService_ComputeMac_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ComputeMacRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).ComputeMac(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_ComputeMac_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).ComputeMac(ctx, req.(*ComputeMacRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KeyService_VerifyMac_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VerifyMacRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).VerifyMac(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_VerifyMac_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).VerifyMac(ctx, req.(*VerifyMacRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _KeyService_GetSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetSecretRequest)
 	if err := dec(in); err != nil {
@@ -749,6 +891,22 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetPublicKey",
 			Handler:    _KeyService_GetPublicKey_Handler,
+		},
+		{
+			MethodName: "SignSchnorr",
+			Handler:    _KeyService_SignSchnorr_Handler,
+		},
+		{
+			MethodName: "GetSchnorrKey",
+			Handler:    _KeyService_GetSchnorrKey_Handler,
+		},
+		{
+			MethodName: "ComputeMac",
+			Handler:    _KeyService_ComputeMac_Handler,
+		},
+		{
+			MethodName: "VerifyMac",
+			Handler:    _KeyService_VerifyMac_Handler,
 		},
 		{
 			MethodName: "GetSecret",

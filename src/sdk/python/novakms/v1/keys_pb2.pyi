@@ -5,9 +5,14 @@ from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
+BITCOIN_NETWORK_MAINNET: BitcoinNetwork
+BITCOIN_NETWORK_REGTEST: BitcoinNetwork
+BITCOIN_NETWORK_SIGNET: BitcoinNetwork
+BITCOIN_NETWORK_TESTNET: BitcoinNetwork
 DESCRIPTOR: _descriptor.FileDescriptor
 KEY_TYPE_AGE: KeyType
 KEY_TYPE_ED25519: KeyType
+KEY_TYPE_HMAC_SHA256: KeyType
 KEY_TYPE_P256: KeyType
 KEY_TYPE_SECP256K1: KeyType
 KEY_TYPE_UNSPECIFIED: KeyType
@@ -48,6 +53,24 @@ class BatchCipherResponse(_message.Message):
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[BatchCipherItem]
     def __init__(self, items: _Optional[_Iterable[_Union[BatchCipherItem, _Mapping]]] = ...) -> None: ...
+
+class ComputeMacRequest(_message.Message):
+    __slots__ = ["message", "name", "version"]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    message: bytes
+    name: str
+    version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., message: _Optional[bytes] = ...) -> None: ...
+
+class ComputeMacResponse(_message.Message):
+    __slots__ = ["mac", "version"]
+    MAC_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    mac: bytes
+    version: int
+    def __init__(self, mac: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class CreateKeyRequest(_message.Message):
     __slots__ = ["expected_public_key", "generation", "is_public", "name", "type"]
@@ -204,6 +227,34 @@ class GetPublishedKeyRequest(_message.Message):
     name: str
     version: int
     def __init__(self, app_id: _Optional[int] = ..., name: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+
+class GetSchnorrKeyRequest(_message.Message):
+    __slots__ = ["is_taproot", "name", "network", "script_root", "version"]
+    IS_TAPROOT_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    NETWORK_FIELD_NUMBER: _ClassVar[int]
+    SCRIPT_ROOT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    is_taproot: bool
+    name: str
+    network: BitcoinNetwork
+    script_root: bytes
+    version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ..., network: _Optional[_Union[BitcoinNetwork, str]] = ...) -> None: ...
+
+class GetSchnorrKeyResponse(_message.Message):
+    __slots__ = ["address", "has_odd_y", "public_key", "version", "x_only_key"]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    HAS_ODD_Y_FIELD_NUMBER: _ClassVar[int]
+    PUBLIC_KEY_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    X_ONLY_KEY_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    has_odd_y: bool
+    public_key: bytes
+    version: int
+    x_only_key: bytes
+    def __init__(self, version: _Optional[int] = ..., public_key: _Optional[bytes] = ..., x_only_key: _Optional[bytes] = ..., has_odd_y: bool = ..., address: _Optional[str] = ...) -> None: ...
 
 class GetSecretRequest(_message.Message):
     __slots__ = ["name"]
@@ -369,6 +420,50 @@ class SignResponse(_message.Message):
     version: int
     def __init__(self, signature: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[KeyType, str]] = ..., public_key: _Optional[bytes] = ...) -> None: ...
 
+class SignSchnorrRequest(_message.Message):
+    __slots__ = ["digest", "is_taproot", "name", "script_root", "version"]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    IS_TAPROOT_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SCRIPT_ROOT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    digest: bytes
+    is_taproot: bool
+    name: str
+    script_root: bytes
+    version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., digest: _Optional[bytes] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ...) -> None: ...
+
+class SignSchnorrResponse(_message.Message):
+    __slots__ = ["public_key", "signature", "version", "x_only_key"]
+    PUBLIC_KEY_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    X_ONLY_KEY_FIELD_NUMBER: _ClassVar[int]
+    public_key: bytes
+    signature: bytes
+    version: int
+    x_only_key: bytes
+    def __init__(self, signature: _Optional[bytes] = ..., version: _Optional[int] = ..., public_key: _Optional[bytes] = ..., x_only_key: _Optional[bytes] = ...) -> None: ...
+
+class VerifyMacRequest(_message.Message):
+    __slots__ = ["mac", "message", "name", "version"]
+    MAC_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    mac: bytes
+    message: bytes
+    name: str
+    version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., message: _Optional[bytes] = ..., mac: _Optional[bytes] = ...) -> None: ...
+
+class VerifyMacResponse(_message.Message):
+    __slots__ = ["version"]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    version: int
+    def __init__(self, version: _Optional[int] = ...) -> None: ...
+
 class VersionRun(_message.Message):
     __slots__ = ["first_version", "generation"]
     FIRST_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -378,4 +473,7 @@ class VersionRun(_message.Message):
     def __init__(self, first_version: _Optional[int] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class KeyType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class BitcoinNetwork(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -84,6 +84,26 @@ class KeyServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.FromString,
                 )
+        self.SignSchnorr = channel.unary_unary(
+                '/novakms.v1.KeyService/SignSchnorr',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrResponse.FromString,
+                )
+        self.GetSchnorrKey = channel.unary_unary(
+                '/novakms.v1.KeyService/GetSchnorrKey',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyResponse.FromString,
+                )
+        self.ComputeMac = channel.unary_unary(
+                '/novakms.v1.KeyService/ComputeMac',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.ComputeMacRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.ComputeMacResponse.FromString,
+                )
+        self.VerifyMac = channel.unary_unary(
+                '/novakms.v1.KeyService/VerifyMac',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.FromString,
+                )
         self.GetSecret = channel.unary_unary(
                 '/novakms.v1.KeyService/GetSecret',
                 request_serializer=novakms_dot_v1_dot_keys__pb2.GetSecretRequest.SerializeToString,
@@ -203,6 +223,35 @@ class KeyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SignSchnorr(self, request, context):
+        """Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetSchnorrKey(self, request, context):
+        """Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ComputeMac(self, request, context):
+        """Authenticates a message with an HMAC_SHA256 key.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def VerifyMac(self, request, context):
+        """Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
+        application. The comparison takes constant time.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetSecret(self, request, context):
         """Reads a secret that the application's owner or a delegate has stored.
         """
@@ -298,6 +347,26 @@ def add_KeyServiceServicer_to_server(servicer, server):
                     servicer.GetPublicKey,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.SerializeToString,
+            ),
+            'SignSchnorr': grpc.unary_unary_rpc_method_handler(
+                    servicer.SignSchnorr,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrResponse.SerializeToString,
+            ),
+            'GetSchnorrKey': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetSchnorrKey,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyResponse.SerializeToString,
+            ),
+            'ComputeMac': grpc.unary_unary_rpc_method_handler(
+                    servicer.ComputeMac,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ComputeMacRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.ComputeMacResponse.SerializeToString,
+            ),
+            'VerifyMac': grpc.unary_unary_rpc_method_handler(
+                    servicer.VerifyMac,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.SerializeToString,
             ),
             'GetSecret': grpc.unary_unary_rpc_method_handler(
                     servicer.GetSecret,
@@ -559,6 +628,74 @@ class KeyService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/GetPublicKey',
             novakms_dot_v1_dot_keys__pb2.GetPublicKeyRequest.SerializeToString,
             novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SignSchnorr(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/SignSchnorr',
+            novakms_dot_v1_dot_keys__pb2.SignSchnorrRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.SignSchnorrResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def GetSchnorrKey(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/GetSchnorrKey',
+            novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.GetSchnorrKeyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ComputeMac(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ComputeMac',
+            novakms_dot_v1_dot_keys__pb2.ComputeMacRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.ComputeMacResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def VerifyMac(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/VerifyMac',
+            novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -9,8 +9,8 @@
 // space, # and :, and the whole name has at most 255 bytes. Signing and public keys of a child require a
 // version. CreateKey, RotateKey and DisableKey refuse a child, as do nodes of 0.2.0 in every call.
 //
-// Sign, GetPublicKey, Decrypt, Rewrap and their batches also accept NAME@GENERATION, and for a key
-// pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request or
+// Calls that sign, return public keys, compute or verify MACs, decrypt or rewrap also accept NAME@GENERATION, and for a key
+// pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request, the MAC or
 // the ciphertext must name the version. Never take the generation from a ciphertext.
 // For a child, write NAME@GENERATION#CONTEXT.
 //
@@ -39,7 +39,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/keys.proto.
  */
 export const file_novakms_v1_keys: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiNwoKVmVyc2lvblJ1bhIVCg1maXJzdF92ZXJzaW9uGAEgASgNEhIKCmdlbmVyYXRpb24YAiABKA0ipAIKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBBIkCgRydW5zGAkgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuEhcKD2VuYWJsZWRfdW5peF9tcxgKIAEoBBIYChBkaXNhYmxlZF91bml4X21zGAsgASgEIqABChBDcmVhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSIQoEdHlwZRgCIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIRCglpc19wdWJsaWMYAyABKAgSGwoTZXhwZWN0ZWRfcHVibGljX2tleRgEIAEoDBIUCgpnZW5lcmF0aW9uGAUgASgNSABCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiJGChFDcmVhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8SDwoHY3JlYXRlZBgCIAEoCCIiChJEZXNjcmliZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI3ChNEZXNjcmliZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyIvCg9MaXN0S2V5c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0iRwoQTGlzdEtleXNSZXNwb25zZRIhCgRrZXlzGAEgAygLMhMubm92YWttcy52MS5LZXlJbmZvEhAKCGhhc19tb3JlGAIgASgIInoKEFJvdGF0ZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxmcm9tX3ZlcnNpb24YAiABKA0SFAoKZ2VuZXJhdGlvbhgDIAEoDUgAEhUKDWNvbmZpcm1fcmV1c2UYBCABKAhCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiI1ChFSb3RhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iMgoRRGlzYWJsZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNIjYKEkRpc2FibGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iWwoORW5jcnlwdFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglwbGFpbnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iNgoPRW5jcnlwdFJlc3BvbnNlEhIKCmNpcGhlcnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJcCg5EZWNyeXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCmNpcGhlcnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iNQoPRGVjcnlwdFJlc3BvbnNlEhEKCXBsYWludGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIoEBCg1SZXdyYXBSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKY2lwaGVydGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDRIkCgRydW5zGAUgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuIjUKDlJld3JhcFJlc3BvbnNlEhIKCmNpcGhlcnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJgChZHZW5lcmF0ZURhdGFLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGbGVuZ3RoGAIgASgNEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNIlEKF0dlbmVyYXRlRGF0YUtleVJlc3BvbnNlEhEKCXBsYWludGV4dBgBIAEoDBISCgpjaXBoZXJ0ZXh0GAIgASgMEg8KB3ZlcnNpb24YAyABKA0iOgoQQmF0Y2hDaXBoZXJFbnRyeRINCgVpbnB1dBgBIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAiABKAwiiAEKEkJhdGNoQ2lwaGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEi0KB2VudHJpZXMYAiADKAsyHC5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyRW50cnkSDwoHdmVyc2lvbhgDIAEoDRIkCgRydW5zGAQgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuIloKD0JhdGNoQ2lwaGVySXRlbRImCgZzdGF0dXMYASABKAsyFi5ub3Zha21zLnYxLkl0ZW1TdGF0dXMSDgoGb3V0cHV0GAIgASgMEg8KB3ZlcnNpb24YAyABKA0iQQoTQmF0Y2hDaXBoZXJSZXNwb25zZRIqCgVpdGVtcxgBIAMoCzIbLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJJdGVtIk4KC1NpZ25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRINCgVpbnB1dBgDIAEoDBIRCglpc19kaWdlc3QYBCABKAgiaQoMU2lnblJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNEiEKBHR5cGUYAyABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSEgoKcHVibGljX2tleRgEIAEoDCI0ChNHZXRQdWJsaWNLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDSJHChZHZXRQdWJsaXNoZWRLZXlSZXF1ZXN0Eg4KBmFwcF9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0i9gEKFEdldFB1YmxpY0tleVJlc3BvbnNlEhAKCGNoYWluX2lkGAEgASgEEhQKDGttc19yZWdpc3RyeRgCIAEoDBISCgpnZW5lcmF0aW9uGAMgASgNEg4KBmFwcF9pZBgEIAEoBBIMCgRuYW1lGAUgASgJEiEKBHR5cGUYBiABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSDwoHdmVyc2lvbhgHIAEoDRISCgpwdWJsaWNfa2V5GAggASgMEhEKCXNpZ25hdHVyZRgJIAEoDBILCgNwZW0YCiABKAkSCwoDandrGAsgASgJEg8KB2FkZHJlc3MYDCABKAkiYwoKU2VjcmV0SW5mbxIMCgRuYW1lGAEgASgJEhMKC3ZhbHVlX2J5dGVzGAIgASgEEg4KBnNldF9ieRgDIAEoDBINCgVvd25lchgEIAEoDBITCgtzZXRfdW5peF9tcxgFIAEoBCIgChBHZXRTZWNyZXRSZXF1ZXN0EgwKBG5hbWUYASABKAkiSgoRR2V0U2VjcmV0UmVzcG9uc2USDQoFdmFsdWUYASABKAwSJgoGc2VjcmV0GAIgASgLMhYubm92YWttcy52MS5TZWNyZXRJbmZvIjIKEkxpc3RTZWNyZXRzUmVxdWVzdBINCgVhZnRlchgBIAEoCRINCgVsaW1pdBgCIAEoDSJQChNMaXN0U2VjcmV0c1Jlc3BvbnNlEicKB3NlY3JldHMYASADKAsyFi5ub3Zha21zLnYxLlNlY3JldEluZm8SEAoIaGFzX21vcmUYAiABKAgiOAoSUHJvdmVTaWduZXJSZXF1ZXN0EhIKCmdlbmVyYXRpb24YASABKA0SDgoGYXBwX2lkGAIgASgEIigKE1Byb3ZlU2lnbmVyUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMKpEBCgdLZXlUeXBlEhgKFEtFWV9UWVBFX1VOU1BFQ0lGSUVEEAASGQoVS0VZX1RZUEVfWEFFU18yNTZfR0NNEAESFgoSS0VZX1RZUEVfU0VDUDI1NksxEAISFAoQS0VZX1RZUEVfRUQyNTUxORADEhEKDUtFWV9UWVBFX1AyNTYQBBIQCgxLRVlfVFlQRV9BR0UQBTLjCgoKS2V5U2VydmljZRJNCglDcmVhdGVLZXkSHC5ub3Zha21zLnYxLkNyZWF0ZUtleVJlcXVlc3QaHS5ub3Zha21zLnYxLkNyZWF0ZUtleVJlc3BvbnNlIgOQAgISUwoLRGVzY3JpYmVLZXkSHi5ub3Zha21zLnYxLkRlc2NyaWJlS2V5UmVxdWVzdBofLm5vdmFrbXMudjEuRGVzY3JpYmVLZXlSZXNwb25zZSIDkAIBEkoKCExpc3RLZXlzEhsubm92YWttcy52MS5MaXN0S2V5c1JlcXVlc3QaHC5ub3Zha21zLnYxLkxpc3RLZXlzUmVzcG9uc2UiA5ACARJICglSb3RhdGVLZXkSHC5ub3Zha21zLnYxLlJvdGF0ZUtleVJlcXVlc3QaHS5ub3Zha21zLnYxLlJvdGF0ZUtleVJlc3BvbnNlElAKCkRpc2FibGVLZXkSHS5ub3Zha21zLnYxLkRpc2FibGVLZXlSZXF1ZXN0Gh4ubm92YWttcy52MS5EaXNhYmxlS2V5UmVzcG9uc2UiA5ACAhJHCgdFbmNyeXB0Ehoubm92YWttcy52MS5FbmNyeXB0UmVxdWVzdBobLm5vdmFrbXMudjEuRW5jcnlwdFJlc3BvbnNlIgOQAgESRwoHRGVjcnlwdBIaLm5vdmFrbXMudjEuRGVjcnlwdFJlcXVlc3QaGy5ub3Zha21zLnYxLkRlY3J5cHRSZXNwb25zZSIDkAIBEkQKBlJld3JhcBIZLm5vdmFrbXMudjEuUmV3cmFwUmVxdWVzdBoaLm5vdmFrbXMudjEuUmV3cmFwUmVzcG9uc2UiA5ACARJfCg9HZW5lcmF0ZURhdGFLZXkSIi5ub3Zha21zLnYxLkdlbmVyYXRlRGF0YUtleVJlcXVlc3QaIy5ub3Zha21zLnYxLkdlbmVyYXRlRGF0YUtleVJlc3BvbnNlIgOQAgESVAoMQmF0Y2hFbmNyeXB0Eh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARJUCgxCYXRjaERlY3J5cHQSHi5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVxdWVzdBofLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXNwb25zZSIDkAIBElMKC0JhdGNoUmV3cmFwEh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARI+CgRTaWduEhcubm92YWttcy52MS5TaWduUmVxdWVzdBoYLm5vdmFrbXMudjEuU2lnblJlc3BvbnNlIgOQAgESVgoMR2V0UHVibGljS2V5Eh8ubm92YWttcy52MS5HZXRQdWJsaWNLZXlSZXF1ZXN0GiAubm92YWttcy52MS5HZXRQdWJsaWNLZXlSZXNwb25zZSIDkAIBEk0KCUdldFNlY3JldBIcLm5vdmFrbXMudjEuR2V0U2VjcmV0UmVxdWVzdBodLm5vdmFrbXMudjEuR2V0U2VjcmV0UmVzcG9uc2UiA5ACARJTCgtMaXN0U2VjcmV0cxIeLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXF1ZXN0Gh8ubm92YWttcy52MS5MaXN0U2VjcmV0c1Jlc3BvbnNlIgOQAgESUwoLUHJvdmVTaWduZXISHi5ub3Zha21zLnYxLlByb3ZlU2lnbmVyUmVxdWVzdBofLm5vdmFrbXMudjEuUHJvdmVTaWduZXJSZXNwb25zZSIDkAIBMnAKEFB1YmxpY0tleVNlcnZpY2USXAoPR2V0UHVibGlzaGVkS2V5EiIubm92YWttcy52MS5HZXRQdWJsaXNoZWRLZXlSZXF1ZXN0GiAubm92YWttcy52MS5HZXRQdWJsaWNLZXlSZXNwb25zZSIDkAIBYgZwcm90bzM", [file_novakms_v1_kms]);
+  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiNwoKVmVyc2lvblJ1bhIVCg1maXJzdF92ZXJzaW9uGAEgASgNEhIKCmdlbmVyYXRpb24YAiABKA0ipAIKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBBIkCgRydW5zGAkgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuEhcKD2VuYWJsZWRfdW5peF9tcxgKIAEoBBIYChBkaXNhYmxlZF91bml4X21zGAsgASgEIqABChBDcmVhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSIQoEdHlwZRgCIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIRCglpc19wdWJsaWMYAyABKAgSGwoTZXhwZWN0ZWRfcHVibGljX2tleRgEIAEoDBIUCgpnZW5lcmF0aW9uGAUgASgNSABCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiJGChFDcmVhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8SDwoHY3JlYXRlZBgCIAEoCCIiChJEZXNjcmliZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI3ChNEZXNjcmliZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyIvCg9MaXN0S2V5c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0iRwoQTGlzdEtleXNSZXNwb25zZRIhCgRrZXlzGAEgAygLMhMubm92YWttcy52MS5LZXlJbmZvEhAKCGhhc19tb3JlGAIgASgIInoKEFJvdGF0ZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxmcm9tX3ZlcnNpb24YAiABKA0SFAoKZ2VuZXJhdGlvbhgDIAEoDUgAEhUKDWNvbmZpcm1fcmV1c2UYBCABKAhCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiI1ChFSb3RhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iMgoRRGlzYWJsZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNIjYKEkRpc2FibGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8iWwoORW5jcnlwdFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglwbGFpbnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iNgoPRW5jcnlwdFJlc3BvbnNlEhIKCmNpcGhlcnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJcCg5EZWNyeXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCmNpcGhlcnRleHQYAiABKAwSFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iNQoPRGVjcnlwdFJlc3BvbnNlEhEKCXBsYWludGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIoEBCg1SZXdyYXBSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKY2lwaGVydGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDRIkCgRydW5zGAUgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuIjUKDlJld3JhcFJlc3BvbnNlEhIKCmNpcGhlcnRleHQYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJgChZHZW5lcmF0ZURhdGFLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGbGVuZ3RoGAIgASgNEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNIlEKF0dlbmVyYXRlRGF0YUtleVJlc3BvbnNlEhEKCXBsYWludGV4dBgBIAEoDBISCgpjaXBoZXJ0ZXh0GAIgASgMEg8KB3ZlcnNpb24YAyABKA0iOgoQQmF0Y2hDaXBoZXJFbnRyeRINCgVpbnB1dBgBIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAiABKAwiiAEKEkJhdGNoQ2lwaGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEi0KB2VudHJpZXMYAiADKAsyHC5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyRW50cnkSDwoHdmVyc2lvbhgDIAEoDRIkCgRydW5zGAQgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuIloKD0JhdGNoQ2lwaGVySXRlbRImCgZzdGF0dXMYASABKAsyFi5ub3Zha21zLnYxLkl0ZW1TdGF0dXMSDgoGb3V0cHV0GAIgASgMEg8KB3ZlcnNpb24YAyABKA0iQQoTQmF0Y2hDaXBoZXJSZXNwb25zZRIqCgVpdGVtcxgBIAMoCzIbLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJJdGVtIk4KC1NpZ25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRINCgVpbnB1dBgDIAEoDBIRCglpc19kaWdlc3QYBCABKAgiaQoMU2lnblJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNEiEKBHR5cGUYAyABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSEgoKcHVibGljX2tleRgEIAEoDCI0ChNHZXRQdWJsaWNLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDSJHChZHZXRQdWJsaXNoZWRLZXlSZXF1ZXN0Eg4KBmFwcF9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0i9gEKFEdldFB1YmxpY0tleVJlc3BvbnNlEhAKCGNoYWluX2lkGAEgASgEEhQKDGttc19yZWdpc3RyeRgCIAEoDBISCgpnZW5lcmF0aW9uGAMgASgNEg4KBmFwcF9pZBgEIAEoBBIMCgRuYW1lGAUgASgJEiEKBHR5cGUYBiABKA4yEy5ub3Zha21zLnYxLktleVR5cGUSDwoHdmVyc2lvbhgHIAEoDRISCgpwdWJsaWNfa2V5GAggASgMEhEKCXNpZ25hdHVyZRgJIAEoDBILCgNwZW0YCiABKAkSCwoDandrGAsgASgJEg8KB2FkZHJlc3MYDCABKAkibAoSU2lnblNjaG5vcnJSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIOCgZkaWdlc3QYAyABKAwSEgoKaXNfdGFwcm9vdBgEIAEoCBITCgtzY3JpcHRfcm9vdBgFIAEoDCJhChNTaWduU2Nobm9yclJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNEhIKCnB1YmxpY19rZXkYAyABKAwSEgoKeF9vbmx5X2tleRgEIAEoDCKLAQoUR2V0U2Nobm9ycktleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEhIKCmlzX3RhcHJvb3QYAyABKAgSEwoLc2NyaXB0X3Jvb3QYBCABKAwSKwoHbmV0d29yaxgFIAEoDjIaLm5vdmFrbXMudjEuQml0Y29pbk5ldHdvcmsidAoVR2V0U2Nobm9ycktleVJlc3BvbnNlEg8KB3ZlcnNpb24YASABKA0SEgoKcHVibGljX2tleRgCIAEoDBISCgp4X29ubHlfa2V5GAMgASgMEhEKCWhhc19vZGRfeRgEIAEoCBIPCgdhZGRyZXNzGAUgASgJIkMKEUNvbXB1dGVNYWNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIPCgdtZXNzYWdlGAMgASgMIjIKEkNvbXB1dGVNYWNSZXNwb25zZRILCgNtYWMYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJPChBWZXJpZnlNYWNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIPCgdtZXNzYWdlGAMgASgMEgsKA21hYxgEIAEoDCIkChFWZXJpZnlNYWNSZXNwb25zZRIPCgd2ZXJzaW9uGAEgASgNImMKClNlY3JldEluZm8SDAoEbmFtZRgBIAEoCRITCgt2YWx1ZV9ieXRlcxgCIAEoBBIOCgZzZXRfYnkYAyABKAwSDQoFb3duZXIYBCABKAwSEwoLc2V0X3VuaXhfbXMYBSABKAQiIAoQR2V0U2VjcmV0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkoKEUdldFNlY3JldFJlc3BvbnNlEg0KBXZhbHVlGAEgASgMEiYKBnNlY3JldBgCIAEoCzIWLm5vdmFrbXMudjEuU2VjcmV0SW5mbyIyChJMaXN0U2VjcmV0c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0iUAoTTGlzdFNlY3JldHNSZXNwb25zZRInCgdzZWNyZXRzGAEgAygLMhYubm92YWttcy52MS5TZWNyZXRJbmZvEhAKCGhhc19tb3JlGAIgASgIIjgKElByb3ZlU2lnbmVyUmVxdWVzdBISCgpnZW5lcmF0aW9uGAEgASgNEg4KBmFwcF9pZBgCIAEoBCIoChNQcm92ZVNpZ25lclJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDCqrAQoHS2V5VHlwZRIYChRLRVlfVFlQRV9VTlNQRUNJRklFRBAAEhkKFUtFWV9UWVBFX1hBRVNfMjU2X0dDTRABEhYKEktFWV9UWVBFX1NFQ1AyNTZLMRACEhQKEEtFWV9UWVBFX0VEMjU1MTkQAxIRCg1LRVlfVFlQRV9QMjU2EAQSEAoMS0VZX1RZUEVfQUdFEAUSGAoUS0VZX1RZUEVfSE1BQ19TSEEyNTYQBiqDAQoOQml0Y29pbk5ldHdvcmsSGwoXQklUQ09JTl9ORVRXT1JLX01BSU5ORVQQABIbChdCSVRDT0lOX05FVFdPUktfVEVTVE5FVBABEhoKFkJJVENPSU5fTkVUV09SS19TSUdORVQQAhIbChdCSVRDT0lOX05FVFdPUktfUkVHVEVTVBADMrQNCgpLZXlTZXJ2aWNlEk0KCUNyZWF0ZUtleRIcLm5vdmFrbXMudjEuQ3JlYXRlS2V5UmVxdWVzdBodLm5vdmFrbXMudjEuQ3JlYXRlS2V5UmVzcG9uc2UiA5ACAhJTCgtEZXNjcmliZUtleRIeLm5vdmFrbXMudjEuRGVzY3JpYmVLZXlSZXF1ZXN0Gh8ubm92YWttcy52MS5EZXNjcmliZUtleVJlc3BvbnNlIgOQAgESSgoITGlzdEtleXMSGy5ub3Zha21zLnYxLkxpc3RLZXlzUmVxdWVzdBocLm5vdmFrbXMudjEuTGlzdEtleXNSZXNwb25zZSIDkAIBEkgKCVJvdGF0ZUtleRIcLm5vdmFrbXMudjEuUm90YXRlS2V5UmVxdWVzdBodLm5vdmFrbXMudjEuUm90YXRlS2V5UmVzcG9uc2USUAoKRGlzYWJsZUtleRIdLm5vdmFrbXMudjEuRGlzYWJsZUtleVJlcXVlc3QaHi5ub3Zha21zLnYxLkRpc2FibGVLZXlSZXNwb25zZSIDkAICEkcKB0VuY3J5cHQSGi5ub3Zha21zLnYxLkVuY3J5cHRSZXF1ZXN0Ghsubm92YWttcy52MS5FbmNyeXB0UmVzcG9uc2UiA5ACARJHCgdEZWNyeXB0Ehoubm92YWttcy52MS5EZWNyeXB0UmVxdWVzdBobLm5vdmFrbXMudjEuRGVjcnlwdFJlc3BvbnNlIgOQAgESRAoGUmV3cmFwEhkubm92YWttcy52MS5SZXdyYXBSZXF1ZXN0Ghoubm92YWttcy52MS5SZXdyYXBSZXNwb25zZSIDkAIBEl8KD0dlbmVyYXRlRGF0YUtleRIiLm5vdmFrbXMudjEuR2VuZXJhdGVEYXRhS2V5UmVxdWVzdBojLm5vdmFrbXMudjEuR2VuZXJhdGVEYXRhS2V5UmVzcG9uc2UiA5ACARJUCgxCYXRjaEVuY3J5cHQSHi5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVxdWVzdBofLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXNwb25zZSIDkAIBElQKDEJhdGNoRGVjcnlwdBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESUwoLQmF0Y2hSZXdyYXASHi5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVxdWVzdBofLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXNwb25zZSIDkAIBEj4KBFNpZ24SFy5ub3Zha21zLnYxLlNpZ25SZXF1ZXN0Ghgubm92YWttcy52MS5TaWduUmVzcG9uc2UiA5ACARJWCgxHZXRQdWJsaWNLZXkSHy5ub3Zha21zLnYxLkdldFB1YmxpY0tleVJlcXVlc3QaIC5ub3Zha21zLnYxLkdldFB1YmxpY0tleVJlc3BvbnNlIgOQAgESUwoLU2lnblNjaG5vcnISHi5ub3Zha21zLnYxLlNpZ25TY2hub3JyUmVxdWVzdBofLm5vdmFrbXMudjEuU2lnblNjaG5vcnJSZXNwb25zZSIDkAIBElkKDUdldFNjaG5vcnJLZXkSIC5ub3Zha21zLnYxLkdldFNjaG5vcnJLZXlSZXF1ZXN0GiEubm92YWttcy52MS5HZXRTY2hub3JyS2V5UmVzcG9uc2UiA5ACARJQCgpDb21wdXRlTWFjEh0ubm92YWttcy52MS5Db21wdXRlTWFjUmVxdWVzdBoeLm5vdmFrbXMudjEuQ29tcHV0ZU1hY1Jlc3BvbnNlIgOQAgESTQoJVmVyaWZ5TWFjEhwubm92YWttcy52MS5WZXJpZnlNYWNSZXF1ZXN0Gh0ubm92YWttcy52MS5WZXJpZnlNYWNSZXNwb25zZSIDkAIBEk0KCUdldFNlY3JldBIcLm5vdmFrbXMudjEuR2V0U2VjcmV0UmVxdWVzdBodLm5vdmFrbXMudjEuR2V0U2VjcmV0UmVzcG9uc2UiA5ACARJTCgtMaXN0U2VjcmV0cxIeLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXF1ZXN0Gh8ubm92YWttcy52MS5MaXN0U2VjcmV0c1Jlc3BvbnNlIgOQAgESUwoLUHJvdmVTaWduZXISHi5ub3Zha21zLnYxLlByb3ZlU2lnbmVyUmVxdWVzdBofLm5vdmFrbXMudjEuUHJvdmVTaWduZXJSZXNwb25zZSIDkAIBMnAKEFB1YmxpY0tleVNlcnZpY2USXAoPR2V0UHVibGlzaGVkS2V5EiIubm92YWttcy52MS5HZXRQdWJsaXNoZWRLZXlSZXF1ZXN0GiAubm92YWttcy52MS5HZXRQdWJsaWNLZXlSZXNwb25zZSIDkAIBYgZwcm90bzM", [file_novakms_v1_kms]);
 
 /**
  * The versions from first_version up to the next run are derived from this generation of the master secret.
@@ -159,7 +159,7 @@ export type CreateKeyRequest = Message<"novakms.v1.CreateKeyRequest"> & {
   type: KeyType;
 
   /**
-   * Not for XAES_256_GCM, which has no public key.
+   * Not for XAES_256_GCM and HMAC_SHA256, which have no public key.
    *
    * @generated from field: bool is_public = 3;
    */
@@ -981,6 +981,280 @@ export const GetPublicKeyResponseSchema: GenMessage<GetPublicKeyResponse> = /*@_
   messageDesc(file_novakms_v1_keys, 28);
 
 /**
+ * @generated from message novakms.v1.SignSchnorrRequest
+ */
+export type SignSchnorrRequest = Message<"novakms.v1.SignSchnorrRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * 32 bytes: a transaction's signature hash, or a Nostr event's id.
+   *
+   * @generated from field: bytes digest = 3;
+   */
+  digest: Uint8Array;
+
+  /**
+   * Signs with the Taproot output key of BIP 341, in place of the key itself.
+   *
+   * @generated from field: bool is_taproot = 4;
+   */
+  isTaproot: boolean;
+
+  /**
+   * The Merkle root of the output's scripts, 32 bytes. Empty for an output without scripts (BIP 86). Needs is_taproot.
+   *
+   * @generated from field: bytes script_root = 5;
+   */
+  scriptRoot: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.SignSchnorrRequest.
+ * Use `create(SignSchnorrRequestSchema)` to create a new message.
+ */
+export const SignSchnorrRequestSchema: GenMessage<SignSchnorrRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 29);
+
+/**
+ * @generated from message novakms.v1.SignSchnorrResponse
+ */
+export type SignSchnorrResponse = Message<"novakms.v1.SignSchnorrResponse"> & {
+  /**
+   * 64 bytes. The nonce is randomized, so two signatures of one digest differ.
+   *
+   * @generated from field: bytes signature = 1;
+   */
+  signature: Uint8Array;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * As in GetSchnorrKeyResponse.
+   *
+   * @generated from field: bytes public_key = 3;
+   */
+  publicKey: Uint8Array;
+
+  /**
+   * @generated from field: bytes x_only_key = 4;
+   */
+  xOnlyKey: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.SignSchnorrResponse.
+ * Use `create(SignSchnorrResponseSchema)` to create a new message.
+ */
+export const SignSchnorrResponseSchema: GenMessage<SignSchnorrResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 30);
+
+/**
+ * @generated from message novakms.v1.GetSchnorrKeyRequest
+ */
+export type GetSchnorrKeyRequest = Message<"novakms.v1.GetSchnorrKeyRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * As in SignSchnorrRequest.
+   *
+   * @generated from field: bool is_taproot = 3;
+   */
+  isTaproot: boolean;
+
+  /**
+   * @generated from field: bytes script_root = 4;
+   */
+  scriptRoot: Uint8Array;
+
+  /**
+   * @generated from field: novakms.v1.BitcoinNetwork network = 5;
+   */
+  network: BitcoinNetwork;
+};
+
+/**
+ * Describes the message novakms.v1.GetSchnorrKeyRequest.
+ * Use `create(GetSchnorrKeyRequestSchema)` to create a new message.
+ */
+export const GetSchnorrKeyRequestSchema: GenMessage<GetSchnorrKeyRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 31);
+
+/**
+ * @generated from message novakms.v1.GetSchnorrKeyResponse
+ */
+export type GetSchnorrKeyResponse = Message<"novakms.v1.GetSchnorrKeyResponse"> & {
+  /**
+   * @generated from field: uint32 version = 1;
+   */
+  version: number;
+
+  /**
+   * The key itself, as in GetPublicKeyResponse. Bytes 1 to 32 are a Taproot output's internal key.
+   *
+   * @generated from field: bytes public_key = 2;
+   */
+  publicKey: Uint8Array;
+
+  /**
+   * The 32 bytes that verify the signatures. With is_taproot, the output key.
+   *
+   * @generated from field: bytes x_only_key = 3;
+   */
+  xOnlyKey: Uint8Array;
+
+  /**
+   * Whether that key's y is odd, which the control block of a script path needs.
+   *
+   * @generated from field: bool has_odd_y = 4;
+   */
+  hasOddY: boolean;
+
+  /**
+   * The output's address (BIP 350). Empty without is_taproot.
+   *
+   * @generated from field: string address = 5;
+   */
+  address: string;
+};
+
+/**
+ * Describes the message novakms.v1.GetSchnorrKeyResponse.
+ * Use `create(GetSchnorrKeyResponseSchema)` to create a new message.
+ */
+export const GetSchnorrKeyResponseSchema: GenMessage<GetSchnorrKeyResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 32);
+
+/**
+ * @generated from message novakms.v1.ComputeMacRequest
+ */
+export type ComputeMacRequest = Message<"novakms.v1.ComputeMacRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * 0: the newest, also for a child key.
+   *
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * At most 1 MiB.
+   *
+   * @generated from field: bytes message = 3;
+   */
+  message: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.ComputeMacRequest.
+ * Use `create(ComputeMacRequestSchema)` to create a new message.
+ */
+export const ComputeMacRequestSchema: GenMessage<ComputeMacRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 33);
+
+/**
+ * @generated from message novakms.v1.ComputeMacResponse
+ */
+export type ComputeMacResponse = Message<"novakms.v1.ComputeMacResponse"> & {
+  /**
+   * 37 bytes: 0x01, the version in 4 bytes (big-endian), and the bare HMAC-SHA-256 of the message. It names its
+   * version, so it stays verifiable after a rotation. Whoever keeps only the last 32 bytes must keep the version too.
+   *
+   * @generated from field: bytes mac = 1;
+   */
+  mac: Uint8Array;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+};
+
+/**
+ * Describes the message novakms.v1.ComputeMacResponse.
+ * Use `create(ComputeMacResponseSchema)` to create a new message.
+ */
+export const ComputeMacResponseSchema: GenMessage<ComputeMacResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 34);
+
+/**
+ * @generated from message novakms.v1.VerifyMacRequest
+ */
+export type VerifyMacRequest = Message<"novakms.v1.VerifyMacRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Required for a bare MAC. Otherwise 0, or the only version that is accepted.
+   *
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * @generated from field: bytes message = 3;
+   */
+  message: Uint8Array;
+
+  /**
+   * As ComputeMac returned it, or its last 32 bytes.
+   *
+   * @generated from field: bytes mac = 4;
+   */
+  mac: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.VerifyMacRequest.
+ * Use `create(VerifyMacRequestSchema)` to create a new message.
+ */
+export const VerifyMacRequestSchema: GenMessage<VerifyMacRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 35);
+
+/**
+ * @generated from message novakms.v1.VerifyMacResponse
+ */
+export type VerifyMacResponse = Message<"novakms.v1.VerifyMacResponse"> & {
+  /**
+   * The version that verified the MAC.
+   *
+   * @generated from field: uint32 version = 1;
+   */
+  version: number;
+};
+
+/**
+ * Describes the message novakms.v1.VerifyMacResponse.
+ * Use `create(VerifyMacResponseSchema)` to create a new message.
+ */
+export const VerifyMacResponseSchema: GenMessage<VerifyMacResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 36);
+
+/**
  * @generated from message novakms.v1.SecretInfo
  */
 export type SecretInfo = Message<"novakms.v1.SecretInfo"> & {
@@ -1019,7 +1293,7 @@ export type SecretInfo = Message<"novakms.v1.SecretInfo"> & {
  * Use `create(SecretInfoSchema)` to create a new message.
  */
 export const SecretInfoSchema: GenMessage<SecretInfo> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 29);
+  messageDesc(file_novakms_v1_keys, 37);
 
 /**
  * @generated from message novakms.v1.GetSecretRequest
@@ -1036,7 +1310,7 @@ export type GetSecretRequest = Message<"novakms.v1.GetSecretRequest"> & {
  * Use `create(GetSecretRequestSchema)` to create a new message.
  */
 export const GetSecretRequestSchema: GenMessage<GetSecretRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 30);
+  messageDesc(file_novakms_v1_keys, 38);
 
 /**
  * @generated from message novakms.v1.GetSecretResponse
@@ -1058,7 +1332,7 @@ export type GetSecretResponse = Message<"novakms.v1.GetSecretResponse"> & {
  * Use `create(GetSecretResponseSchema)` to create a new message.
  */
 export const GetSecretResponseSchema: GenMessage<GetSecretResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 31);
+  messageDesc(file_novakms_v1_keys, 39);
 
 /**
  * @generated from message novakms.v1.ListSecretsRequest
@@ -1082,7 +1356,7 @@ export type ListSecretsRequest = Message<"novakms.v1.ListSecretsRequest"> & {
  * Use `create(ListSecretsRequestSchema)` to create a new message.
  */
 export const ListSecretsRequestSchema: GenMessage<ListSecretsRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 32);
+  messageDesc(file_novakms_v1_keys, 40);
 
 /**
  * @generated from message novakms.v1.ListSecretsResponse
@@ -1104,7 +1378,7 @@ export type ListSecretsResponse = Message<"novakms.v1.ListSecretsResponse"> & {
  * Use `create(ListSecretsResponseSchema)` to create a new message.
  */
 export const ListSecretsResponseSchema: GenMessage<ListSecretsResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 33);
+  messageDesc(file_novakms_v1_keys, 41);
 
 /**
  * @generated from message novakms.v1.ProveSignerRequest
@@ -1128,7 +1402,7 @@ export type ProveSignerRequest = Message<"novakms.v1.ProveSignerRequest"> & {
  * Use `create(ProveSignerRequestSchema)` to create a new message.
  */
 export const ProveSignerRequestSchema: GenMessage<ProveSignerRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 34);
+  messageDesc(file_novakms_v1_keys, 42);
 
 /**
  * @generated from message novakms.v1.ProveSignerResponse
@@ -1147,7 +1421,7 @@ export type ProveSignerResponse = Message<"novakms.v1.ProveSignerResponse"> & {
  * Use `create(ProveSignerResponseSchema)` to create a new message.
  */
 export const ProveSignerResponseSchema: GenMessage<ProveSignerResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_keys, 35);
+  messageDesc(file_novakms_v1_keys, 43);
 
 /**
  * The numbers are inputs of the derivation. The names in comments appear in statements.
@@ -1168,7 +1442,7 @@ export enum KeyType {
   XAES_256_GCM = 1,
 
   /**
-   * "secp256k1": ECDSA as in Ethereum and Bitcoin.
+   * "secp256k1": ECDSA as in Ethereum and Bitcoin, and BIP 340.
    *
    * @generated from enum value: KEY_TYPE_SECP256K1 = 2;
    */
@@ -1194,6 +1468,13 @@ export enum KeyType {
    * @generated from enum value: KEY_TYPE_AGE = 5;
    */
   AGE = 5,
+
+  /**
+   * "hmac-sha256": message authentication, RFC 2104. Nodes up to release 0.3.0 cannot use such a key.
+   *
+   * @generated from enum value: KEY_TYPE_HMAC_SHA256 = 6;
+   */
+  HMAC_SHA256 = 6,
 }
 
 /**
@@ -1201,6 +1482,45 @@ export enum KeyType {
  */
 export const KeyTypeSchema: GenEnum<KeyType> = /*@__PURE__*/
   enumDesc(file_novakms_v1_keys, 0);
+
+/**
+ * @generated from enum novakms.v1.BitcoinNetwork
+ */
+export enum BitcoinNetwork {
+  /**
+   * "bc1p..."
+   *
+   * @generated from enum value: BITCOIN_NETWORK_MAINNET = 0;
+   */
+  MAINNET = 0,
+
+  /**
+   * "tb1p...", for testnet3 and testnet4.
+   *
+   * @generated from enum value: BITCOIN_NETWORK_TESTNET = 1;
+   */
+  TESTNET = 1,
+
+  /**
+   * "tb1p..."
+   *
+   * @generated from enum value: BITCOIN_NETWORK_SIGNET = 2;
+   */
+  SIGNET = 2,
+
+  /**
+   * "bcrt1p..."
+   *
+   * @generated from enum value: BITCOIN_NETWORK_REGTEST = 3;
+   */
+  REGTEST = 3,
+}
+
+/**
+ * Describes the enum novakms.v1.BitcoinNetwork.
+ */
+export const BitcoinNetworkSchema: GenEnum<BitcoinNetwork> = /*@__PURE__*/
+  enumDesc(file_novakms_v1_keys, 1);
 
 /**
  * @generated from service novakms.v1.KeyService
@@ -1343,6 +1663,47 @@ export const KeyService: GenService<{
     methodKind: "unary";
     input: typeof GetPublicKeyRequestSchema;
     output: typeof GetPublicKeyResponseSchema;
+  },
+  /**
+   * Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
+   *
+   * @generated from rpc novakms.v1.KeyService.SignSchnorr
+   */
+  signSchnorr: {
+    methodKind: "unary";
+    input: typeof SignSchnorrRequestSchema;
+    output: typeof SignSchnorrResponseSchema;
+  },
+  /**
+   * Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
+   *
+   * @generated from rpc novakms.v1.KeyService.GetSchnorrKey
+   */
+  getSchnorrKey: {
+    methodKind: "unary";
+    input: typeof GetSchnorrKeyRequestSchema;
+    output: typeof GetSchnorrKeyResponseSchema;
+  },
+  /**
+   * Authenticates a message with an HMAC_SHA256 key.
+   *
+   * @generated from rpc novakms.v1.KeyService.ComputeMac
+   */
+  computeMac: {
+    methodKind: "unary";
+    input: typeof ComputeMacRequestSchema;
+    output: typeof ComputeMacResponseSchema;
+  },
+  /**
+   * Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
+   * application. The comparison takes constant time.
+   *
+   * @generated from rpc novakms.v1.KeyService.VerifyMac
+   */
+  verifyMac: {
+    methodKind: "unary";
+    input: typeof VerifyMacRequestSchema;
+    output: typeof VerifyMacResponseSchema;
   },
   /**
    * Reads a secret that the application's owner or a delegate has stored.
