@@ -35,7 +35,18 @@ static const char usage[] =
     "  --count N         how many of them, each to another key (default 1000),\n"
     "  --first-key N     and the number of the first key (default 0)\n"
     "  --json FILE       also writes the results as JSON\n"
-    "  --help\n";
+    "  --help\n"
+    "\n"
+    "The node runs with --dev and no rate limit, and each call uses another path or key. The "
+    "sides\n"
+    "of a comparison take turns under one client, and a ratio is the median over the rounds. CPU "
+    "is\n"
+    "the server's time for a call, including the kernel's. Redis has TLS and no persistence. The\n"
+    "gRPC echo decodes no message, and the bare echo uses mbedTLS without the node's "
+    "acceleration.\n"
+    "In storm, comeback and signers, 50 connected callers make 2,000 calls a second.\n"
+    "\n"
+    "To find leaks: --only soak --window-ms 1200000 --node build-address/bin/nova-kms\n";
 
 static RC parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out) {
     uint64_t value = 0;

@@ -14,7 +14,7 @@
 #include "net/conn_internal.h"
 
 /* A background thread gets a sixth of a busy CPU. A larger share delays waking workers; a smaller
- * one makes handshakes time out on a loaded machine (docs/reference/performance.md). */
+ * one makes handshakes time out on a loaded machine. */
 #define BACKGROUND_NICE 7
 #define PROMPT_SLICE_NS 100000u
 #define BACKGROUND_SLICE_NS 200000u /* About a step of a handshake. */
