@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The hand-over of the master secret between ephemeral keys, following docs/reference/protocol.md."""
+"""The hand-over of the master secret between ephemeral keys, following proto/novakms/v1/peer.proto."""
 import dataclasses
 import os
 from typing import Any

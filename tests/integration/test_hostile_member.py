@@ -149,7 +149,7 @@ class Hostile:
             record_count=len(records))
 
     def record(self, ahead_ms=0, sealed=b"", tombstone=False):
-        """docs/reference/protocol.md, section 16."""
+        """As PullResponse.records in peer.proto."""
         hlc = (int(time.time() * 1000) + ahead_ms) << 16
         return struct.pack(">BHIQQQ", tombstone, 1, len(sealed), SAMPLE_APP, 0, hlc) + \
             self.incarnation + b"k" + sealed

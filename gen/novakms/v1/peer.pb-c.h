@@ -127,11 +127,16 @@ struct  Novakms__V1__PeerState
   /*
    * The sender's KMSGenerations contract, 20 bytes; empty if its build has none. Once a cluster has
    * rotated its master secret, its nodes exchange nothing with a member that names another or none.
+   * From the first confirmed entry that descends from its master secret until it restarts, a node refuses
+   * such a member's calls, ignores its responses, and sends it only GetStatus, to learn its contract.
    */
   ProtobufCBinaryData generations_contract;
   /*
-   * The hash of the sender's newest generation in use, 32 bytes. Nodes exchange nothing with a member on
-   * another branch. If it is empty, the sender's latest response to GetRotation counts.
+   * The hash of the sender's newest generation in use, 32 bytes. It must be the receiver's newest, an
+   * ancestor, or a descendant that the receiver holds. Otherwise the sender may be on another branch: the
+   * receiver refuses its calls, and ignores its responses to Pull, GetDigest and Vote. A waiting Pull is checked
+   * again, also against the master secret. If the field is empty, a rotated cluster checks the sender's latest
+   * response to GetRotation, which can be about 10 s old, and refuses a sender without one.
    */
   ProtobufCBinaryData generation_hash;
   /*
@@ -229,7 +234,8 @@ struct  Novakms__V1__Known
 {
   ProtobufCMessage base;
   /*
-   * At most one entry per writer.
+   * At most one entry per writer. INVALID_ARGUMENT also for a future timestamp, and for writes that the
+   * receiver never made.
    */
   size_t n_entries;
   Novakms__V1__KnownEntry **entries;
@@ -279,6 +285,7 @@ struct  Novakms__V1__PullRequest
   Novakms__V1__Known *known;
   /*
    * Limit for the keys and encrypted values of one page; 0 means the responder's maximum.
+   * That is 4097 records, or 1 MiB as charged to quotas, but always at least one record.
    */
   uint32_t bytes_max;
   /*
@@ -288,7 +295,7 @@ struct  Novakms__V1__PullRequest
   /*
    * The incarnations of the other members. The responder does not count a member's acknowledgements
    * from a different incarnation until that member has responded to it
-   * (docs/reference/replication-proof.md, section 6).
+   * (docs/reference/replication-proof.md, section 6). At most 1280.
    */
   size_t n_heard;
   Novakms__V1__MemberIncarnation **heard;
@@ -319,8 +326,20 @@ struct  Novakms__V1__PullResponse
    */
   uint64_t from;
   /*
-   * record_count concatenated records, in any number of parts; no record is split.
-   * docs/reference/protocol.md, section 16, has their layout.
+   * record_count concatenated records, in any number of parts; no record is split. Integers are big-endian:
+   *   u8  flags          1: tombstone; 2: "replaced" is present; no other bits
+   *   u16 key length     1 to 1024
+   *   u32 value length   0 for a tombstone, or for a value that has expired at the responder
+   *   u64 app id
+   *   u64 time to live   milliseconds from the timestamp; 0: no expiry
+   *   timestamp          u64 hlc, 16 bytes writer
+   *   replaced           a timestamp: of the write that this one replaced at its writer, or, for a
+   *                      conditional write, its version if that differs from its timestamp
+   *   key
+   *   value              nonce, ciphertext and tag of XAES-256-GCM
+   * A page whose records do not fill the field exactly is discarded. A single record is refused and counted if
+   * it does not decrypt, is more than MAX_CLOCK_SKEW_MS ahead, or has an invalid field. The page is then
+   * requested again.
    */
   size_t n_records;
   ProtobufCBinaryData *records;
@@ -389,6 +408,7 @@ struct  Novakms__V1__AppDigest
   uint64_t app_id;
   /*
    * 16 bytes: the sum of a hash of (key, stamp) over the namespace's live records without a TTL.
+   * It is two 64-bit numbers, the high half first.
    */
   ProtobufCBinaryData digest;
 };
@@ -418,12 +438,26 @@ struct  Novakms__V1__GetDigestResponse
     , NULL, NULL, 0,NULL, 0 }
 
 
+/*
+ * The secret travels in an envelope (docs/developers/http-api.md) with the HKDF label "NovaKMS:Secret:v1",
+ * between two P-384 keys that the nodes generate for this call. Odyn only signs, so the two runtimes'
+ * encryption schemes may differ. Each side's key_signature is an EIP-191 signature, by the wallet of the TLS
+ * connection, of the text for its role:
+ *   NovaKMS:SecretRequest:v1:from=0x<40>:to=0x<40>:hash=0x<64>:nonce=0x<64>:to_key=0x<194>
+ *   NovaKMS:SecretResponse:v1:from=0x<40>:to=0x<40>:hash=0x<64>:nonce=0x<64>:to_key=0x<194>:from_key=0x<194>
+ * <n> is n lowercase hex digits. In both texts `from` is the responder and `to` the requester, and the keys
+ * are uncompressed SEC 1 points. A malformed key is INVALID_ARGUMENT, and a wrong signature PERMISSION_DENIED.
+ * If either node lacks these fields, Odyn makes the envelope between the two registered keys, which needs
+ * the same scheme in both runtimes. Authorization is the same, and a wrong signature never selects that form.
+ */
 struct  Novakms__V1__FetchMasterSecretRequest
 {
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * keccak256 of the requested secret or of one of its generations; 32 bytes.
+   * keccak256 of the requested secret or of one of its generations; 32 bytes. A generation that is not in use yet
+   * is PERMISSION_DENIED to a caller of another version. The requester unwraps older generations with the
+   * entries of GetRotation, which members poll every 0.5 to 2 s.
    */
   ProtobufCBinaryData wanted_hash;
   /*
@@ -432,7 +466,7 @@ struct  Novakms__V1__FetchMasterSecretRequest
   ProtobufCBinaryData nonce;
   /*
    * A P-384 key for this request alone, DER, and the 65-byte signature of the requester's wallet for
-   * it (docs/reference/protocol.md). Nodes up to 0.2.0 send neither, and ignore both.
+   * it. Nodes up to 0.2.0 send neither, and ignore both.
    */
   ProtobufCBinaryData ephemeral_key;
   ProtobufCBinaryData key_signature;
@@ -455,10 +489,10 @@ struct  Novakms__V1__FetchMasterSecretResponse
    */
   ProtobufCBinaryData seal_nonce;
   /*
-   * An envelope (docs/reference/protocol.md) around the JSON text
-   *   {"secret":…,"hash":…,"nonce":…,"from":…,"to":…}
-   * The values are hex with 0x: the secret, its keccak256, the request's nonce, the responder's
-   * wallet and the requester's wallet.
+   * The envelope around exactly these 334 bytes:
+   *   {"secret":"0x<64>","hash":"0x<64>","nonce":"0x<64>","from":"0x<40>","to":"0x<40>"}
+   * The requester checks the nonce and both wallets, and that `hash` is both wanted_hash and the keccak256 of
+   * the secret. It keeps a secret whose hash is not on chain yet, in case the node that generated it crashes.
    */
   ProtobufCBinaryData sealed;
   /*

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The signed texts that authenticate the two ephemeral keys of a hand-over of the master secret
- * (docs/reference/protocol.md). A text names its signer's role, so a request's signature is never
+ * (proto/novakms/v1/peer.proto). A text names its signer's role, so a request's signature is never
  * valid in a response. Any thread. */
 #pragma once
 

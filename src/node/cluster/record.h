@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The encoding of a record in PullResponse.records (docs/reference/protocol.md, section 16). It is
+/* The encoding of a record in PullResponse.records (proto/novakms/v1/peer.proto). It is
  * not a protobuf message, because a snapshot has hundreds of thousands of records and each would
  * need seven allocations. Any thread. */
 #pragma once
