@@ -59,7 +59,7 @@ RULES = {
            "DeleteIf GetLatest GetUsage", Rule(INSTANCE)),
     **each("KeyService", "CreateKey DescribeKey ListKeys RotateKey DisableKey Encrypt Decrypt Rewrap "
            "GenerateDataKey BatchEncrypt BatchDecrypt BatchRewrap Sign GetPublicKey GetSecret "
-           "ListSecrets ProveSigner", Rule(INSTANCE)),
+           "ListSecrets ProveSigner SignSchnorr GetSchnorrKey ComputeMac VerifyMac", Rule(INSTANCE)),
     "AuditService/ReadAudit": Rule(INSTANCE),
     **each("PeerService", "Pull GetDigest FetchMasterSecret Vote", Rule(MEMBER)),
     **each("NodeService", "GetStatus ListNodes GetAttestation", Rule(ANYBODY)),

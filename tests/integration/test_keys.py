@@ -271,7 +271,7 @@ def test_wrong_input_gets_a_clear_error(keys: Keys) -> None:
     rows: list[Any] = [
         *[("CreateKey", name, {"type": XAES}, INVALID_ARGUMENT, "name: must have 1 to 128")
           for name in ("", "a" * 129, "-a", "a b", "é")],
-        *[("CreateKey", "n", {"type": kind}, INVALID_ARGUMENT, "type: is") for kind in (0, 6, -1)],
+        *[("CreateKey", "n", {"type": kind}, INVALID_ARGUMENT, "type: is") for kind in (0, 7, -1)],
         ("CreateKey", "n", {"type": XAES, "is_public": True}, INVALID_ARGUMENT, "has no public key"),
         ("CreateKey", "n", {"type": P256, "expected_public_key": DIGEST}, INVALID_ARGUMENT, "has 65"),
         *[(method, "n", {}, NOT_FOUND, "no such key")

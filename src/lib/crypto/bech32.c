@@ -7,6 +7,8 @@
 #define DIGIT_BITS 5
 #define CHECKSUM_COUNT 6
 #define DATA_COUNT (BECH32_DIGIT_COUNT - CHECKSUM_COUNT)
+#define TAPROOT_WITNESS_VERSION 1u
+#define BECH32M_CONSTANT 0x2bc830a3u
 
 static const char lower_digits[] = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 static const char upper_digits[] = "QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L";
@@ -59,11 +61,15 @@ static char digit_character(uint32_t digit) {
     return (char)c;
 }
 
-void bech32_write(const char *prefix, const uint8_t bytes[static BECH32_BYTES], char *text) {
+static void write_text(const char *prefix, bool is_taproot, const uint8_t *bytes, char *text) {
     size_t at = strlen(prefix);
     memcpy(text, prefix, at);
     text[at++] = '1';
     uint32_t sum = checksum_start(prefix);
+    if (is_taproot) {
+        sum = checksum_add(sum, TAPROOT_WITNESS_VERSION);
+        text[at++] = lower_digits[TAPROOT_WITNESS_VERSION];
+    }
     for (size_t i = 0; i < DATA_COUNT; i++) {
         uint32_t digit = digit_at(bytes, DIGIT_BITS * i);
         sum = checksum_add(sum, digit);
@@ -72,11 +78,20 @@ void bech32_write(const char *prefix, const uint8_t bytes[static BECH32_BYTES], 
     for (size_t i = 0; i < CHECKSUM_COUNT; i++) {
         sum = checksum_add(sum, 0);
     }
-    sum ^= 1;
+    sum ^= is_taproot ? BECH32M_CONSTANT : 1U;
     for (size_t i = CHECKSUM_COUNT; i > 0; i--) {
         text[at++] = digit_character(sum >> (DIGIT_BITS * (i - 1)) & 0x1f);
     }
     text[at] = '\0';
+}
+
+void bech32_write(const char *prefix, const uint8_t bytes[static BECH32_BYTES], char *text) {
+    write_text(prefix, false, bytes, text);
+}
+
+void bech32_write_taproot(const char *prefix, const uint8_t bytes[static BECH32_BYTES],
+                          char *text) {
+    write_text(prefix, true, bytes, text);
 }
 
 /* ---- Reading ---- */

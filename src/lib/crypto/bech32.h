@@ -13,6 +13,8 @@
 
 /* Writes the text in lower case, and a NUL. prefix must be in lower case. */
 void bech32_write(const char *prefix, const uint8_t bytes[static BECH32_BYTES], char *text);
+/* Like bech32_write, for the address of a Taproot output key (Bech32m, BIP 350), which is one digit longer. */
+void bech32_write_taproot(const char *prefix, const uint8_t bytes[static BECH32_BYTES], char *text);
 /* Parses a text that is all lower case or all upper case. prefix must be in lower case. MALFORMED;
  * out is wiped on error. */
 RC bech32_read(struct span text, const char *prefix, uint8_t out[static BECH32_BYTES]);

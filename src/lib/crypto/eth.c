@@ -29,7 +29,7 @@ static void make_context(void) {
     context = made;
 }
 
-static RC use_context(const secp256k1_context **out) {
+RC eth_context(const secp256k1_context **out) {
     ENSURE(pthread_once(&context_once, make_context) == 0, CRYPTO);
     ENSURE(context != NULL, CRYPTO);
     *out = context;
@@ -56,7 +56,7 @@ static RC check_key(const secp256k1_context *ctx, const struct secret *key) {
 RC eth_sign_hash(const struct secret *key, const uint8_t hash[static KECCAK256_BYTES],
                  struct eth_signature *out) {
     const secp256k1_context *ctx = NULL;
-    TRY(use_context(&ctx));
+    TRY(eth_context(&ctx));
     TRY(check_key(ctx, key));
     secp256k1_ecdsa_recoverable_signature made;
     ENSURE(secp256k1_ecdsa_sign_recoverable(ctx, &made, hash, key->ptr, NULL, NULL) == 1, CRYPTO);
@@ -159,7 +159,7 @@ static RC parse_signature(const secp256k1_context *ctx, const struct eth_signatu
 RC eth_recover_hash(const uint8_t hash[static KECCAK256_BYTES],
                     const struct eth_signature *signature, struct wallet *out) {
     const secp256k1_context *ctx = NULL;
-    TRY(use_context(&ctx));
+    TRY(eth_context(&ctx));
     secp256k1_ecdsa_recoverable_signature parsed;
     TRY(parse_signature(ctx, signature, &parsed));
     secp256k1_pubkey key;
@@ -183,7 +183,7 @@ static RC public_of_key(const secp256k1_context *ctx, const struct secret *key,
 
 RC eth_wallet_of_key(const struct secret *key, struct wallet *out) {
     const secp256k1_context *ctx = NULL;
-    TRY(use_context(&ctx));
+    TRY(eth_context(&ctx));
     secp256k1_pubkey public_key;
     TRY(public_of_key(ctx, key, &public_key));
     return wallet_of_public_key(ctx, &public_key, out);
@@ -191,7 +191,7 @@ RC eth_wallet_of_key(const struct secret *key, struct wallet *out) {
 
 RC eth_point_of_key(const struct secret *key, uint8_t point[static ETH_POINT_BYTES]) {
     const secp256k1_context *ctx = NULL;
-    TRY(use_context(&ctx));
+    TRY(eth_context(&ctx));
     secp256k1_pubkey public_key;
     TRY(public_of_key(ctx, key, &public_key));
     return write_point(ctx, &public_key, point);

@@ -20,6 +20,10 @@ struct eth_signature {
     uint8_t bytes[ETH_SIGNATURE_BYTES];
 };
 
+struct secp256k1_context_struct;
+/* Returns the process's libsecp256k1 context, which is never freed. CRYPTO. */
+RC eth_context(const struct secp256k1_context_struct **out);
+
 /* keccak256("\x19Ethereum Signed Message:\n" decimal(text.len) text). */
 void eth_hash_message(struct span text, uint8_t hash[static KECCAK256_BYTES]);
 

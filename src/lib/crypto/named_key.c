@@ -47,10 +47,11 @@ static RC expand(struct material *material, struct named_key *key) {
     case NAMED_KEY_XAES_256_GCM:
         xaes_key_init(&key->secret.xaes, material->bytes);
         return OK;
+    case NAMED_KEY_HMAC_SHA256:
+        return OK;
     case NAMED_KEY_SIGNER:
     case NAMED_KEY_SECP256K1:
-        return eth_point_of_key(&(struct secret){ material->bytes, ETH_KEY_BYTES },
-                                key->public_key);
+        return schnorr_key_init(&key->secret.secp256k1.internal, material->bytes, key->public_key);
     case NAMED_KEY_ED25519:
         ENSURE(sodium_init() >= 0, CRYPTO);
         ENSURE(crypto_sign_ed25519_seed_keypair(key->public_key, key->secret.ed25519,
@@ -192,7 +193,26 @@ RC named_key_sign(const struct named_key *key, struct span input, bool is_digest
         return OK;
     case NAMED_KEY_XAES_256_GCM:
     case NAMED_KEY_AGE:
+    case NAMED_KEY_HMAC_SHA256:
         break;
     }
     return ERR(INVALID);
+}
+
+RC named_key_schnorr(struct named_key *key, const struct schnorr_tweak *tweak,
+                     const struct schnorr_key **out) {
+    struct named_key_secp256k1 *keys = &key->secret.secp256k1;
+    const struct span root = tweak->script_root;
+    ENSURE(key->type == NAMED_KEY_SECP256K1, INVALID);
+    ENSURE(tweak->is_taproot || root.len == 0, MALFORMED);
+    const struct span last_root = { keys->script_root, keys->script_root_len };
+    if (tweak->is_taproot && !(keys->has_output && span_equal(root, last_root))) {
+        keys->has_output = false;
+        TRY(schnorr_key_tweak(&keys->internal, root, &keys->output));
+        TRY(span_copy(root, keys->script_root, sizeof(keys->script_root)));
+        keys->script_root_len = (uint8_t)root.len;
+        keys->has_output = true;
+    }
+    *out = tweak->is_taproot ? &keys->output : &keys->internal;
+    return OK;
 }

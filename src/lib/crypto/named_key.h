@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Derives one version of a named key, and encrypts, decrypts or signs with it. The formats are in
  * docs/reference/named-keys.md, and never change. This file handles bytes only: the service decides
- * which keys exist and which versions are enabled. Any thread; several threads may use one key. */
+ * which keys exist and which versions are enabled. Any thread; several threads may use one const key. */
 #pragma once
 
 #include "crypto/child_name.h"
 #include "crypto/kdf.h"
 #include "crypto/named_key_id.h"
+#include "crypto/schnorr.h"
 #include "crypto/xaes.h"
 
 #define NAMED_KEY_HEADER_BYTES 9u
@@ -18,13 +19,24 @@ _Static_assert(NAMED_KEY_OVERHEAD_BYTES == NAMED_KEY_BODY_OFFSET + XAES_TAG_BYTE
 #define NAMED_KEY_DIGEST_BYTES 32u
 #define NAMED_KEY_SIGNATURE_BYTES_MAX 65u
 
+struct named_key_secp256k1 {
+    uint8_t scalar[KDF_NAMED_KEY_BYTES];
+    struct schnorr_key internal;
+    /* The Taproot output key that was used last, because a tweak costs more than a signature. */
+    struct schnorr_key output;
+    uint8_t script_root[SCHNORR_BYTES];
+    uint8_t script_root_len;
+    bool has_output;
+};
+
 /* Key material. Its owner keeps it in locked memory (struct secret), or on a stack that it wipes. */
 struct named_key {
     enum named_key_type type;
     union {
         struct xaes_key xaes;
-        uint8_t bytes[KDF_NAMED_KEY_BYTES];       /* A scalar, or an identity for age_open. */
+        uint8_t bytes[KDF_NAMED_KEY_BYTES];       /* A scalar, an age identity, or an HMAC key. */
         uint8_t ed25519[2 * KDF_NAMED_KEY_BYTES]; /* The private key, then the public key. */
+        struct named_key_secp256k1 secp256k1;
     } secret;
     uint8_t public_key[NAMED_KEY_PUBLIC_BYTES_MAX]; /* named_key_public_len(type) bytes. */
 };
@@ -40,7 +52,7 @@ RC named_key_derive_signer(const struct kdf_app *app_zero, uint32_t generation,
 /* Wipes the key. Accepts a zeroed or closed key. */
 void named_key_close(struct named_key *key);
 
-/* Returns the public key, borrowed from key. It is empty for XAES-256-GCM. */
+/* Returns the public key, borrowed from key. It is empty for a symmetric key. */
 static inline struct span named_key_public(const struct named_key *key) {
     return (struct span){ key->public_key, named_key_public_len(key->type) };
 }
@@ -69,3 +81,7 @@ RC named_key_decrypt(const struct named_key_cipher *cipher, struct span cipherte
  * CRYPTO. */
 RC named_key_sign(const struct named_key *key, struct span input, bool is_digest,
                   uint8_t out[static NAMED_KEY_SIGNATURE_BYTES_MAX], size_t *len);
+/* Sets *out to the BIP 340 key of a secp256k1 key, borrowed until the next call with that key. INVALID for
+ * another type. Also the errors of schnorr_key_tweak. */
+RC named_key_schnorr(struct named_key *key, const struct schnorr_tweak *tweak,
+                     const struct schnorr_key **out);

@@ -6,9 +6,13 @@ static const struct {
     const char *name;
     size_t public_len;
 } types[] = {
-    [NAMED_KEY_SIGNER] = { "unknown", 65 },      [NAMED_KEY_XAES_256_GCM] = { "xaes-256-gcm", 0 },
-    [NAMED_KEY_SECP256K1] = { "secp256k1", 65 }, [NAMED_KEY_ED25519] = { "ed25519", 32 },
-    [NAMED_KEY_P256] = { "p256", 65 },           [NAMED_KEY_AGE] = { "age", 32 },
+    [NAMED_KEY_SIGNER] = { "unknown", 65 },
+    [NAMED_KEY_XAES_256_GCM] = { "xaes-256-gcm", 0 },
+    [NAMED_KEY_SECP256K1] = { "secp256k1", 65 },
+    [NAMED_KEY_ED25519] = { "ed25519", 32 },
+    [NAMED_KEY_P256] = { "p256", 65 },
+    [NAMED_KEY_AGE] = { "age", 32 },
+    [NAMED_KEY_HMAC_SHA256] = { "hmac-sha256", 0 },
 };
 
 bool named_key_is_name(struct span name) {
@@ -24,7 +28,7 @@ bool named_key_is_name(struct span name) {
 }
 
 bool named_key_is_type(int64_t number) {
-    return number >= NAMED_KEY_XAES_256_GCM && number <= NAMED_KEY_AGE;
+    return number >= NAMED_KEY_XAES_256_GCM && number <= NAMED_KEY_HMAC_SHA256;
 }
 
 const char *named_key_type_name(enum named_key_type type) {
@@ -54,5 +58,13 @@ RC named_key_read_header(struct span ciphertext, struct named_key_id *id) {
     TRY(read_u32(&r, &id->generation));
     TRY(read_u32(&r, &id->version));
     ENSURE(id->version != 0, MALFORMED);
+    return OK;
+}
+
+RC named_key_read_mac(struct span mac, uint32_t *version) {
+    ENSURE(mac.len == NAMED_KEY_MAC_BYTES && mac.ptr[0] == NAMED_KEY_MAC_FORMAT, MALFORMED);
+    struct reader r = { mac.ptr + 1, mac.len - 1 };
+    TRY(read_u32(&r, version));
+    ENSURE(*version >= 1 && *version <= NAMED_KEY_VERSION_MAX, MALFORMED);
     return OK;
 }

@@ -11,10 +11,14 @@
 /* A ciphertext's first byte, and how much longer it is than its plaintext. */
 #define NAMED_KEY_CIPHERTEXT_FORMAT 1
 #define NAMED_KEY_OVERHEAD_BYTES 49u
+/* A MAC is this byte, the version in 4 bytes, and the tag: the bare HMAC-SHA-256 of the message. */
+#define NAMED_KEY_MAC_FORMAT 1
+#define NAMED_KEY_TAG_BYTES 32u
+#define NAMED_KEY_MAC_BYTES (5u + NAMED_KEY_TAG_BYTES)
 /* For messages. */
 #define NAMED_KEY_NAME_RULE \
     "1 to 128 characters from A-Z a-z 0-9 . _ - / that start with a letter, a digit or _"
-#define NAMED_KEY_TYPE_NAMES "xaes-256-gcm, secp256k1, ed25519, p256 or age"
+#define NAMED_KEY_TYPE_NAMES "xaes-256-gcm, secp256k1, ed25519, p256, age or hmac-sha256"
 
 /* The numbers equal KeyType's in keys.proto. They are inputs of the derivation, and never change. */
 enum named_key_type {
@@ -24,6 +28,7 @@ enum named_key_type {
     NAMED_KEY_ED25519 = 3,
     NAMED_KEY_P256 = 4,
     NAMED_KEY_AGE = 5,
+    NAMED_KEY_HMAC_SHA256 = 6,
 };
 
 struct named_key_id {
@@ -47,3 +52,6 @@ size_t named_key_public_len(enum named_key_type type);
 /* Sets id->generation and id->version from a ciphertext's header, which is not authenticated yet.
  * TRUNCATED if the input is shorter than any ciphertext. MALFORMED for another format, or version 0. */
 RC named_key_read_header(struct span ciphertext, struct named_key_id *id);
+/* Sets *version from a MAC's header, which is not authenticated yet. MALFORMED for another length or format, or a
+ * version outside 1 to NAMED_KEY_VERSION_MAX. */
+RC named_key_read_mac(struct span mac, uint32_t *version);

@@ -30,6 +30,14 @@ METHOD(KeyService_BatchRewrap, APPLICATION, SERVING, FAILURES, RESUMABLE, servic
 METHOD(KeyService_Sign, APPLICATION, SERVING, FAILURES, RESUMABLE, service_sign, "sign");
 METHOD(KeyService_GetPublicKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_get_public_key,
        "get_public_key");
+METHOD(KeyService_SignSchnorr, APPLICATION, SERVING, FAILURES, RESUMABLE, service_sign_schnorr,
+       "sign_schnorr");
+METHOD(KeyService_GetSchnorrKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_get_schnorr_key,
+       "get_schnorr_key");
+METHOD(KeyService_ComputeMac, APPLICATION, SERVING, FAILURES, RESUMABLE, service_compute_mac,
+       "compute_mac");
+METHOD(KeyService_VerifyMac, APPLICATION, SERVING, FAILURES, RESUMABLE, service_verify_mac,
+       "verify_mac");
 
 /* ---- Anybody ---- */
 

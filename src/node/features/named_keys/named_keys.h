@@ -19,6 +19,10 @@ SERVICE_HANDLER(batch_decrypt, BatchCipherRequest, BatchCipherResponse);
 SERVICE_HANDLER(batch_rewrap, BatchCipherRequest, BatchCipherResponse);
 SERVICE_HANDLER(sign, SignRequest, SignResponse);
 SERVICE_HANDLER(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse);
+SERVICE_HANDLER(sign_schnorr, SignSchnorrRequest, SignSchnorrResponse);
+SERVICE_HANDLER(get_schnorr_key, GetSchnorrKeyRequest, GetSchnorrKeyResponse);
+SERVICE_HANDLER(compute_mac, ComputeMacRequest, ComputeMacResponse);
+SERVICE_HANDLER(verify_mac, VerifyMacRequest, VerifyMacResponse);
 SERVICE_HANDLER(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
 
 struct service_key_switch {

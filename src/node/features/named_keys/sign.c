@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The methods that sign with named keys, and that return public keys with the cluster's statement. */
 #include "base/text.h"
+#include "crypto/random.h"
 #include "dispatch/checks.h"
 #include "features/named_keys/key_use.h"
 #include "formats/public_key.h"
@@ -26,12 +27,22 @@ static const char *digest_advice(struct span input) {
     return "so hash the message first";
 }
 
+static bool check_digest(const char *field, struct span digest, struct status *why) {
+    if (digest.len == NAMED_KEY_DIGEST_BYTES) {
+        return true;
+    }
+    status_set(why, STATUS_INVALID_ARGUMENT,
+               "%s: has %zu bytes; it must be a digest of %u bytes, %s", field, digest.len,
+               NAMED_KEY_DIGEST_BYTES, digest_advice(digest));
+    return false;
+}
+
 static enum service_outcome check_sign(const struct key_use *use,
                                        const Novakms__V1__SignRequest *in) {
     enum named_key_type type = use->record.type;
     struct status *why = &use->call->why;
     bool is_digest = in->is_digest || type == NAMED_KEY_SECP256K1;
-    if (type == NAMED_KEY_XAES_256_GCM || type == NAMED_KEY_AGE) {
+    if (named_key_public_len(type) == 0 || type == NAMED_KEY_AGE) {
         return key_use_fail_type(use, "sign");
     }
     if (is_digest && type == NAMED_KEY_ED25519) {
@@ -39,11 +50,7 @@ static enum service_outcome check_sign(const struct key_use *use,
                    "is_digest: a key of type ed25519 signs the message itself");
         return SERVICE_FAILED;
     }
-    if (is_digest && in->input.len != NAMED_KEY_DIGEST_BYTES) {
-        status_set(why, STATUS_INVALID_ARGUMENT,
-                   "input: has %zu bytes; it must be a digest of %u bytes, %s", in->input.len,
-                   NAMED_KEY_DIGEST_BYTES,
-                   digest_advice((struct span){ in->input.data, in->input.len }));
+    if (is_digest && !check_digest("input", service_span(in->input), why)) {
         return SERVICE_FAILED;
     }
     return key_use_check_length("input", in->input.len, MESSAGE_BYTES_MAX, why) ? SERVICE_ANSWERED
@@ -82,6 +89,125 @@ enum service_outcome service_sign(struct service_worker *worker, struct service_
     memcpy(out->public_key.data, public_key.ptr, public_key.len);
     out->version = id.version;
     out->type = (Novakms__V1__KeyType)id.type;
+    return SERVICE_ANSWERED;
+}
+
+/* ---- BIP 340 ---- */
+
+static bool check_tweak(const struct schnorr_tweak *tweak, struct status *why) {
+    const size_t len = tweak->script_root.len;
+    if (len > 0 && !tweak->is_taproot) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "script_root: needs is_taproot");
+        return false;
+    }
+    if (len > 0 && len != SCHNORR_BYTES) {
+        status_set(
+            why, STATUS_INVALID_ARGUMENT,
+            "script_root: has %zu bytes; it must have 32, or none for an output without scripts",
+            len);
+        return false;
+    }
+    return true;
+}
+
+static enum service_outcome read_schnorr_key(struct key_use *use) {
+    SERVICE_TRY(key_use_read(use, false));
+    return use->record.type == NAMED_KEY_SECP256K1
+               ? SERVICE_ANSWERED
+               : key_use_fail_type(use, "be used for BIP 340, which needs secp256k1");
+}
+
+/* Takes a turn and finds the key, in the same order as service_sign. */
+static enum service_outcome use_schnorr_key(struct key_use *use, uint32_t version,
+                                            struct named_key_id *id, struct keys_named_key **key) {
+    SERVICE_TRY(key_use_take_selector(use));
+    if (use->has_selector) {
+        SERVICE_TRY(read_schnorr_key(use));
+        SERVICE_TRY(key_use_resolve(use, version));
+    }
+    SERVICE_TRY(service_take_turn(use->worker, use->call));
+    SERVICE_TRY(read_schnorr_key(use));
+    SERVICE_TRY(key_use_select(use, version, id));
+    return key_use_derive(use, id, key);
+}
+
+/* What the responses of both methods borrow. */
+struct schnorr_result {
+    uint8_t point[ETH_POINT_BYTES];
+    struct schnorr_public x_only;
+    uint8_t signature[SCHNORR_SIGNATURE_BYTES];
+    char address[SCHNORR_ADDRESS_BYTES];
+};
+
+static RC sign_schnorr(struct named_key *key, const struct schnorr_tweak *tweak, struct span digest,
+                       struct schnorr_result *out) {
+    const struct schnorr_key *signer = NULL;
+    uint8_t aux[SCHNORR_BYTES];
+    TRY(named_key_schnorr(key, tweak, &signer));
+    TRY(random_bytes(aux, sizeof(aux)));
+    const struct rc rc = schnorr_sign(signer, digest, aux, out->signature, &out->x_only);
+    secret_wipe(aux, sizeof(aux));
+    return rc;
+}
+
+enum service_outcome service_sign_schnorr(struct service_worker *worker, struct service_call *call,
+                                          const Novakms__V1__SignSchnorrRequest *in,
+                                          Novakms__V1__SignSchnorrResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    const struct schnorr_tweak tweak = { in->is_taproot != 0, service_span(in->script_root) };
+    const struct span digest = service_span(in->digest);
+    struct named_key_id id = { 0 };
+    struct keys_named_key *key = NULL;
+    if (!check_digest("digest", digest, &call->why) || !check_tweak(&tweak, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(use_schnorr_key(&use, in->version, &id, &key));
+    struct schnorr_result *made = arena_take(call->arena, sizeof(*made));
+    const struct rc rc = made == NULL ? ERR(NOMEM) : sign_schnorr(&key->key, &tweak, digest, made);
+    if (made == NULL || rc.err != E_OK) {
+        return service_fail_internal(call, rc);
+    }
+    memcpy(made->point, key->key.public_key, sizeof(made->point));
+    out->signature = (ProtobufCBinaryData){ sizeof(made->signature), made->signature };
+    out->version = id.version;
+    out->public_key = (ProtobufCBinaryData){ sizeof(made->point), made->point };
+    out->x_only_key = (ProtobufCBinaryData){ sizeof(made->x_only.x), made->x_only.x };
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome service_get_schnorr_key(struct service_worker *worker,
+                                             struct service_call *call,
+                                             const Novakms__V1__GetSchnorrKeyRequest *in,
+                                             Novakms__V1__GetSchnorrKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    const struct schnorr_tweak tweak = { in->is_taproot != 0, service_span(in->script_root) };
+    struct named_key_id id = { 0 };
+    struct keys_named_key *key = NULL;
+    if (!check_tweak(&tweak, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(use_schnorr_key(&use, in->version, &id, &key));
+    struct schnorr_result *made = arena_take(call->arena, sizeof(*made));
+    const struct rc rc =
+        made == NULL ? ERR(NOMEM)
+                     : schnorr_public_of_point(named_key_public(&key->key), &tweak, &made->x_only);
+    if (made == NULL || rc.err != E_OK) {
+        return service_fail_internal(call, rc);
+    }
+    if (schnorr_address(in->network, made->x_only.x, made->address).err != E_OK) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "network: is %d; it must be mainnet, testnet, signet or regtest",
+                   (int)in->network);
+        return SERVICE_FAILED;
+    }
+    memcpy(made->point, key->key.public_key, sizeof(made->point));
+    out->version = id.version;
+    out->public_key = (ProtobufCBinaryData){ sizeof(made->point), made->point };
+    out->x_only_key = (ProtobufCBinaryData){ sizeof(made->x_only.x), made->x_only.x };
+    out->has_odd_y = made->x_only.has_odd_y;
+    if (tweak.is_taproot) { /* BIP 341 advises against outputs of an untweaked key. */
+        out->address = made->address;
+    }
     return SERVICE_ANSWERED;
 }
 
