@@ -19,7 +19,8 @@ DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "request", "custodian",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
-            "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
+            "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "mac", "verify-mac",
+            "secret", "rotate", "anchor",
             "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster", "app"]
 GROUPS = {"cluster": ["init"],
           "custodian": ["sync"],

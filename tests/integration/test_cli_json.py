@@ -32,6 +32,7 @@ ARGUMENTS = {
     "anchor": f"add {'12' * 32} --registry 0x{'12' * 20} --kms-app-id 1",
     "app init": "--new", "app key add": "k --type age", "app key rotate": "k", "app key activate": "k",
     "app key retire": "k --version 1", "app show": "", "app pin": "", "app check": "",
+    "mac": "hooks --file batch.json", "verify-mac": "hooks {mac} --file batch.json",
     "doctor": "", "upgrade": "1", "recover": "",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
@@ -63,10 +64,12 @@ def test_every_command(make_node: Any, tmp_path: pathlib.Path, monkeypatch: pyte
     (tmp_path / "statement.json").write_text(json.dumps(VECTORS["keys"][0]["statement"]))
     assert run("--dev-dir", node.dir, "key", "create", "tokens", "--type", "p256").returncode == DONE
     assert run("--dev-dir", node.dir, "backup", "backup", "--request", "request").returncode == DONE
+    assert run("--dev-dir", node.dir, "key", "create", "hooks", "--type=hmac-sha256").returncode == DONE
+    mac = one_object("--dev-dir", node.dir, "mac", "hooks", "--file", "batch.json")[1]["mac"]
     table = one_object("--help")[1]["commands"]
     assert sorted(command["name"] for command in table) == sorted(ARGUMENTS)
     for name, arguments in ARGUMENTS.items():
-        words = f"{name} {arguments}".split()
+        words = f"{name} {arguments}".format(mac=mac).split()
         code, _ = one_object(*words, NOVAKMS_DEV_DIR=str(node.dir))
         assert (code == DONE) == (name not in NEED_A_CHAIN), name
         assert (one_object(*words, NOVAKMS_DEV_DIR=str(tmp_path))[0] == DONE) == (name in OFFLINE), name

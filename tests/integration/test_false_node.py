@@ -47,6 +47,8 @@ USES = {
     "encrypt": ["cipher --file batch.json {app}"],
     "decrypt": ["= cipher --file ciphertext {app}"],
     "rewrap": ["cipher --file ciphertext {app}"],
+    "mac": ["= hooks --file batch.json {app}"],
+    "verify-mac": ["= hooks {mac} --file batch.json {app}"],
     "secret set": ["TOKEN value {app_owner}"],
     "secret list": ["= {app_owner}"],
     "secret delete": ["TOKEN {app_owner}"],
@@ -122,18 +124,20 @@ class FalseNode(Intruder):
 
 class Scene:
     def __init__(self, world, directory):
-        self.world, self.nonce = world, 0
+        self.world, self.nonce, self.mac = world, 0, ""
         self.user = User(world, directory / "home")
         for command, use in (("put", "key value {app}"), ("key create", USES["key create"][0]),
                              ("key create", "spare --type ed25519 {app}"),
                              ("key rotate", "spare {app}"),
                              ("key create", "cipher --type xaes-256-gcm {app}"),
+                             ("key create", "hooks --type hmac-sha256 {app}"),
                              ("encrypt", "cipher --out ciphertext {app}"),
                              ("app init", "--new --cluster {cluster} --app-id {app_id}"),
                              ("backup", "kms.backup {owner}"),
                              ("recovery fetch", "--out shares {custodian}")):
             self.run(command, use, [], code=0)
         (self.user.home / "batch.json").write_text('[{"path": "disk"}]')
+        self.mac = self.run("mac", USES["mac"][0], [], code=0).stdout.strip()
         self.user.run("anchor", "add", world.measurement(1), "--anchor-dir", "anchored", code=None)
         world.cluster.net.enroll_version(KMS_APP_ID)
         self.false = FalseNode(world.cluster, 2, "version-2")
@@ -148,7 +152,7 @@ class Scene:
         words = shlex.split(use.lstrip("=").format(
             app=shlex.join(["--identity", app["key_file"]]), app_id=app["app_id"], owner=owner,
             app_owner=f"{owner} --app-id {app['app_id']}", custodian=shlex.join(self.user.key),
-            witnesses=shlex.join(self.user.witnesses), nonce=self.nonce,
+            witnesses=shlex.join(self.user.witnesses), nonce=self.nonce, mac=self.mac,
             cluster=shlex.quote(net.state["cluster_file"])))
         if nodes and command != "recovery give":
             words += ["--server", ",".join(node["url"] for node in nodes)]

@@ -15,7 +15,14 @@ endif()
 set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
+# The names after the marker are new since release 0.3.0. A program that uses them refuses to start
+# with an older library.
+list(FIND names "# NOVAKMS_3" marker_idx)
+list(SUBLIST names ${marker_idx} -1 added)
+list(POP_FRONT added)
+list(SUBLIST names 0 ${marker_idx} names)
 list(JOIN names ";\n    " names)
+list(JOIN added ";\n    " added)
 # These requests have two layouts, and so two symbol versions (stubs_former.h).
 foreach(request derive rotate_key encrypt rewrap generate_data_key batch_cipher)
   set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
@@ -26,7 +33,7 @@ file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
   "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown_derive@;\n} NOVAKMS_0;
 NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;
 NOVAKMS_3 {\n    @grown_encrypt@;\n    @grown_rewrap@;\n    @grown_generate_data_key@;\n    @grown_batch_cipher@;
-} NOVAKMS_2;\n")
+    @added@;\n} NOVAKMS_2;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "crypto/schnorr.h"
 #include "libnovakms/novakms.h"
 
 /* As the node does for an age file that names no version. */
@@ -159,8 +160,8 @@ static RC use_named(const struct guard *guard, struct guard_call *call, uint32_t
     return use_version(guard, call, *version, why);
 }
 
-static RC check_cipher(const struct guard_call *call, struct status *why) {
-    if (call->key->type != NAMED_KEY_XAES_256_GCM) {
+static RC check_type(const struct guard_call *call, enum named_key_type type, struct status *why) {
+    if (call->key->type != type) {
         return REFUSE(why, FAILED_PRECONDITION, "name: %s is a key of type %s, which has no %s",
                       call->key->name, named_key_type_name(call->key->type), call->method);
     }
@@ -169,7 +170,7 @@ static RC check_cipher(const struct guard_call *call, struct status *why) {
 
 static RC use_current(const struct guard *guard, struct guard_call *call, uint32_t *version,
                       struct status *why) {
-    TRY(check_cipher(call, why));
+    TRY(check_type(call, NAMED_KEY_XAES_256_GCM, why));
     if (*version != 0 && *version != call->key->current_version) {
         return FAIL(why, INVALID, "version: only the application file's current version encrypts");
     }
@@ -263,6 +264,55 @@ static RC bind_public_key(const struct guard *guard, struct guard_call *call, st
     return use_named(guard, call, &call->bound.public_key.version, why);
 }
 
+static RC bind_sign_schnorr(const struct guard *guard, struct guard_call *call,
+                            struct status *why) {
+    TRY(check_type(call, NAMED_KEY_SECP256K1, why));
+    return use_named(guard, call, &call->bound.sign_schnorr.version, why);
+}
+
+static RC bind_schnorr_key(const struct guard *guard, struct guard_call *call, struct status *why) {
+    TRY(check_type(call, NAMED_KEY_SECP256K1, why));
+    return use_named(guard, call, &call->bound.schnorr_key.version, why);
+}
+
+static RC bind_compute_mac(const struct guard *guard, struct guard_call *call, struct status *why) {
+    TRY(check_type(call, NAMED_KEY_HMAC_SHA256, why));
+    return use_named(guard, call, &call->bound.compute_mac.version, why);
+}
+
+/* Sets request->version to the MAC's. */
+static RC read_mac(Novakms__V1__VerifyMacRequest *request, struct status *why) {
+    uint32_t version = request->version;
+    if (request->mac.len == NAMED_KEY_TAG_BYTES) {
+        return version != 0 ? OK : FAIL(why, INVALID, "version: is required for a bare MAC");
+    }
+    if (named_key_read_mac(span_of(request->mac), &version).err != E_OK) {
+        return FAIL(why, INVALID,
+                    "mac: is not a MAC of a named key; pass its bytes, not hex or base64");
+    }
+    if (request->version != 0 && request->version != version) {
+        return FAIL(why, INVALID, "mac: is of version %" PRIu32 ", not of the requested one",
+                    version);
+    }
+    request->version = version;
+    return OK;
+}
+
+/* Like a ciphertext, a MAC may have any declared version that has not ended, and only the file gives the generation. */
+static RC bind_verify_mac(const struct guard *guard, struct guard_call *call, struct status *why) {
+    Novakms__V1__VerifyMacRequest *request = &call->bound.verify_mac;
+    TRY(check_type(call, NAMED_KEY_HMAC_SHA256, why));
+    TRY(read_mac(request, why));
+    if (request->version > call->key->newest_version) {
+        return FAIL(why, INVALID,
+                    "mac: is of version %" PRIu32
+                    ", which the application file does not declare. It is forged, belongs to "
+                    "another key, or is from an image with a later file",
+                    request->version);
+    }
+    return use_version(guard, call, request->version, why);
+}
+
 static RC bind_decrypt(const struct guard *guard, struct guard_call *call, struct status *why) {
     Novakms__V1__DecryptRequest *request = &call->bound.decrypt;
     uint32_t version = request->version;
@@ -270,7 +320,7 @@ static RC bind_decrypt(const struct guard *guard, struct guard_call *call, struc
         request->version = version != 0 ? version : call->key->newest_version - call->try_count;
         return use_version(guard, call, request->version, why);
     }
-    TRY(check_cipher(call, why));
+    TRY(check_type(call, NAMED_KEY_XAES_256_GCM, why));
     TRY(read_ciphertext(guard, call, request->ciphertext, &version, why));
     return use_version(guard, call, version, why);
 }
@@ -320,7 +370,7 @@ static RC check_batch(const struct guard_call *call, struct status *why) {
     if (call->bound.batch.n_entries > NOVAKMS_BATCH_COUNT_MAX) {
         return FAIL(why, INVALID, "entries: a batch must have 1 to 256 items");
     }
-    return check_cipher(call, why);
+    return check_type(call, NAMED_KEY_XAES_256_GCM, why);
 }
 
 static RC bind_batch_encrypt(const struct guard *guard, struct guard_call *call,
@@ -429,6 +479,52 @@ static bool check_public_key(const struct guard *guard, struct guard_call *call,
            (!guard->file->is_bound || statement->app_id == guard->file->app_id);
 }
 
+/* Returns true, and sets *out, if x_only_key follows from the point and the tweak. */
+static bool is_tweaked(ProtobufCBinaryData point, const struct schnorr_tweak *tweak,
+                       ProtobufCBinaryData x_only_key, struct schnorr_public *out) {
+    return point.len == ETH_POINT_BYTES &&
+           schnorr_public_of_point(span_of(point), tweak, out).err == E_OK &&
+           span_equal(span_of(x_only_key), (struct span){ out->x, sizeof(out->x) });
+}
+
+static bool check_sign_schnorr(const struct guard *guard, struct guard_call *call, void *response) {
+    (void)guard;
+    const Novakms__V1__SignSchnorrRequest *request = &call->bound.sign_schnorr;
+    const Novakms__V1__SignSchnorrResponse *signature = response;
+    const struct schnorr_tweak tweak = { request->is_taproot != 0, span_of(request->script_root) };
+    struct schnorr_public expected = { 0 };
+    return signature->version == call->version &&
+           is_tweaked(signature->public_key, &tweak, signature->x_only_key, &expected);
+}
+
+static bool check_schnorr_key(const struct guard *guard, struct guard_call *call, void *response) {
+    (void)guard;
+    const Novakms__V1__GetSchnorrKeyRequest *request = &call->bound.schnorr_key;
+    const Novakms__V1__GetSchnorrKeyResponse *key = response;
+    const struct schnorr_tweak tweak = { request->is_taproot != 0, span_of(request->script_root) };
+    struct schnorr_public expected = { 0 };
+    char address[SCHNORR_ADDRESS_BYTES] = "";
+    return key->version == call->version &&
+           is_tweaked(key->public_key, &tweak, key->x_only_key, &expected) &&
+           (key->has_odd_y != 0) == expected.has_odd_y &&
+           (!tweak.is_taproot ||
+            schnorr_address(request->network, expected.x, address).err == E_OK) &&
+           strcmp(key->address, address) == 0;
+}
+
+static bool check_compute_mac(const struct guard *guard, struct guard_call *call, void *response) {
+    (void)guard;
+    const Novakms__V1__ComputeMacResponse *computed = response;
+    uint32_t version = 0;
+    return named_key_read_mac(span_of(computed->mac), &version).err == E_OK &&
+           version == call->version && computed->version == version;
+}
+
+static bool check_verify_mac(const struct guard *guard, struct guard_call *call, void *response) {
+    (void)guard;
+    return ((const Novakms__V1__VerifyMacResponse *)response)->version == call->version;
+}
+
 static bool check_items(const struct guard *guard, struct guard_call *call, void *response) {
     (void)guard;
     const Novakms__V1__BatchCipherResponse *batch = response;
@@ -455,6 +551,10 @@ static const struct guard_method methods[] = {
     { "Encrypt", bind_encrypt, check_encrypt },
     { "Decrypt", bind_decrypt, check_decrypt },
     { "GetPublicKey", bind_public_key, check_public_key },
+    { "SignSchnorr", bind_sign_schnorr, check_sign_schnorr },
+    { "GetSchnorrKey", bind_schnorr_key, check_schnorr_key },
+    { "ComputeMac", bind_compute_mac, check_compute_mac },
+    { "VerifyMac", bind_verify_mac, check_verify_mac },
     { "GenerateDataKey", bind_data_key, check_data_key },
     { "Rewrap", bind_rewrap, check_rewrap },
     { "BatchEncrypt", bind_batch_encrypt, check_items },

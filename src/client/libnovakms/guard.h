@@ -59,6 +59,10 @@ struct guard_call {
         Novakms__V1__BatchCipherRequest batch;
         Novakms__V1__SignRequest sign;
         Novakms__V1__GetPublicKeyRequest public_key;
+        Novakms__V1__SignSchnorrRequest sign_schnorr;
+        Novakms__V1__GetSchnorrKeyRequest schnorr_key;
+        Novakms__V1__ComputeMacRequest compute_mac;
+        Novakms__V1__VerifyMacRequest verify_mac;
         Novakms__V1__GetSecretRequest secret;
         Novakms__V1__ListSecretsRequest secrets;
     } bound;

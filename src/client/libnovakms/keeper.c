@@ -132,6 +132,12 @@ static const char *ask_verification(struct check *check, uint32_t version) {
         check->request.public_key.version = version;
         return "GetPublicKey";
     }
+    if (check->key->type == NAMED_KEY_HMAC_SHA256) {
+        novakms__v1__compute_mac_request__init(&check->request.compute_mac);
+        check->request.compute_mac.name = name;
+        check->request.compute_mac.version = version;
+        return "ComputeMac";
+    }
     novakms__v1__encrypt_request__init(&check->request.encrypt);
     check->request.encrypt.name = name;
     check->request.encrypt.version = version;

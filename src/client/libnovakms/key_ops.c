@@ -157,6 +157,60 @@ static ProtobufCMessage *build_sign(struct arena *arena, const void *in, const c
     return &m->base;
 }
 
+static ProtobufCMessage *build_sign_schnorr(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_sign_schnorr_args *args = in;
+    Novakms__V1__SignSchnorrRequest *m =
+        make(arena, &novakms__v1__sign_schnorr_request__descriptor);
+    if (m == NULL || !copy_text(arena, &m->name, args->name) ||
+        !copy(arena, &m->digest, args->digest) ||
+        !copy(arena, &m->script_root, args->script_root)) {
+        return NULL;
+    }
+    m->version = args->version;
+    m->is_taproot = args->is_taproot;
+    return &m->base;
+}
+
+static ProtobufCMessage *build_schnorr_key(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_schnorr_key_args *args = in;
+    Novakms__V1__GetSchnorrKeyRequest *m =
+        make(arena, &novakms__v1__get_schnorr_key_request__descriptor);
+    if (m == NULL || !copy_text(arena, &m->name, args->name) ||
+        !copy(arena, &m->script_root, args->script_root)) {
+        return NULL;
+    }
+    m->version = args->version;
+    m->is_taproot = args->is_taproot;
+    m->network = (Novakms__V1__BitcoinNetwork)args->network;
+    return &m->base;
+}
+
+static ProtobufCMessage *build_compute_mac(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_compute_mac_args *args = in;
+    Novakms__V1__ComputeMacRequest *m = make(arena, &novakms__v1__compute_mac_request__descriptor);
+    if (m == NULL || !copy_text(arena, &m->name, args->name) ||
+        !copy(arena, &m->message, args->message)) {
+        return NULL;
+    }
+    m->version = args->version;
+    return &m->base;
+}
+
+static ProtobufCMessage *build_verify_mac(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_verify_mac_args *args = in;
+    Novakms__V1__VerifyMacRequest *m = make(arena, &novakms__v1__verify_mac_request__descriptor);
+    if (m == NULL || !copy_text(arena, &m->name, args->name) ||
+        !copy(arena, &m->message, args->message) || !copy(arena, &m->mac, args->mac)) {
+        return NULL;
+    }
+    m->version = args->version;
+    return &m->base;
+}
+
 static ProtobufCMessage *build_public_key(struct arena *arena, const void *in, const char **why) {
     (void)why;
     const struct novakms_key_version_args *args = in;
@@ -393,6 +447,65 @@ static bool read_sign(struct client_result *r, const ProtobufCMessage *in,
     return take(r, &r->public.bytes, m->signature) && take(r, &r->public.public_key, m->public_key);
 }
 
+static bool take_schnorr_key(struct client_result *r,
+                             const Novakms__V1__GetSchnorrKeyResponse *in) {
+    if (in->public_key.len != NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
+        in->x_only_key.len != NOVAKMS_X_ONLY_KEY_BYTES ||
+        strlen(in->address) >= NOVAKMS_TAPROOT_ADDRESS_BYTES) {
+        return reject(r, "the node's response has a malformed public key");
+    }
+    struct novakms_schnorr_key *key = client_result_array(r, 1, sizeof(*key));
+    if (key == NULL) {
+        return false;
+    }
+    *key = (struct novakms_schnorr_key){ .has_odd_y = in->has_odd_y != 0 };
+    memcpy(key->x_only_key, in->x_only_key.data, sizeof(key->x_only_key));
+    text_copy(in->address, key->address, sizeof(key->address));
+    r->public.schnorr_key = key;
+    r->public.key_type = NOVAKMS_KEY_TYPE_SECP256K1;
+    r->public.key_version = in->version;
+    return take(r, &r->public.public_key, in->public_key);
+}
+
+static bool read_sign_schnorr(struct client_result *r, const ProtobufCMessage *in,
+                              struct novakms_stamp *highest) {
+    (void)highest;
+    const Novakms__V1__SignSchnorrResponse *m = (const Novakms__V1__SignSchnorrResponse *)in;
+    Novakms__V1__GetSchnorrKeyResponse key = NOVAKMS__V1__GET_SCHNORR_KEY_RESPONSE__INIT;
+    if (m->signature.len != NOVAKMS_SCHNORR_SIGNATURE_BYTES) {
+        return reject(r, "the node's response has a malformed signature");
+    }
+    key.version = m->version;
+    key.public_key = m->public_key;
+    key.x_only_key = m->x_only_key;
+    return take_schnorr_key(r, &key) && take(r, &r->public.bytes, m->signature);
+}
+
+static bool read_schnorr_key(struct client_result *r, const ProtobufCMessage *in,
+                             struct novakms_stamp *highest) {
+    (void)highest;
+    return take_schnorr_key(r, (const Novakms__V1__GetSchnorrKeyResponse *)in);
+}
+
+static bool read_compute_mac(struct client_result *r, const ProtobufCMessage *in,
+                             struct novakms_stamp *highest) {
+    (void)highest;
+    const Novakms__V1__ComputeMacResponse *m = (const Novakms__V1__ComputeMacResponse *)in;
+    if (m->mac.len != NOVAKMS_MAC_BYTES) {
+        return reject(r, "the node's response has a malformed MAC");
+    }
+    r->public.key_version = m->version;
+    return take(r, &r->public.bytes, m->mac);
+}
+
+/* An empty message parses as any response, and must not count as a verification. */
+static bool read_verify_mac(struct client_result *r, const ProtobufCMessage *in,
+                            struct novakms_stamp *highest) {
+    (void)highest;
+    r->public.key_version = ((const Novakms__V1__VerifyMacResponse *)in)->version;
+    return r->public.key_version != 0 || reject(r, "the node's response lacks the MAC's version");
+}
+
 /* Ignores pem, jwk and address, which are not signed. */
 static bool read_public_key(struct client_result *r, const ProtobufCMessage *in,
                             struct novakms_stamp *highest) {
@@ -467,6 +580,10 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
     X(batch_decrypt, "BatchDecrypt", APP, batch_cipher, build_batch, read_batch) \
     X(batch_rewrap, "BatchRewrap", APP, batch_cipher, build_batch, read_batch) \
     X(sign_with_key, "Sign", APP, sign, build_sign, read_sign) \
+    X(sign_schnorr, "SignSchnorr", APP, sign_schnorr, build_sign_schnorr, read_sign_schnorr) \
+    X(get_schnorr_key, "GetSchnorrKey", APP, schnorr_key, build_schnorr_key, read_schnorr_key) \
+    X(compute_mac, "ComputeMac", APP, compute_mac, build_compute_mac, read_compute_mac) \
+    X(verify_mac, "VerifyMac", APP, verify_mac, build_verify_mac, read_verify_mac) \
     X(get_public_key, "GetPublicKey", APP, key_version, build_public_key, read_public_key) \
     X(get_published_key, "GetPublishedKey", ANONYMOUS, published_key, build_published_key, read_public_key) \
     X(get_secret, "GetSecret", APP, name, build_get_secret, read_get_secret) \

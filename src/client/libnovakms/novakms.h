@@ -359,7 +359,6 @@ struct novakms_degradation {
 
 struct novakms_key_info;
 struct novakms_secret_info;
-struct novakms_signer;
 struct novakms_statement;
 
 /* The result of any call. Each field's comment names the calls that set it; for other calls it is
@@ -417,6 +416,7 @@ struct novakms_result {
     const struct novakms_degradation *degraded; /* status. */
     size_t degraded_count;
     uint32_t reason; /* After a failure: an enum novakms_reason of <novakms/v1/reasons.h>, or 0. */
+    const struct novakms_schnorr_key *schnorr_key; /* sign_schnorr, get_schnorr_key. */
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any thread. */

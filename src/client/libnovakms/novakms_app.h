@@ -57,8 +57,8 @@ NOVAKMS_API enum novakms_code novakms_user_key(const char *name, struct novakms_
 
 /* One version of a user's key pair. It holds copies, and no secret. */
 struct novakms_wallet {
-    char name
-        [NOVAKMS_CHILD_NAME_BYTES]; /* With `version`: the arguments of novakms_sign_with_key. */
+    /* With `version`: the arguments of novakms_sign_with_key and novakms_sign_schnorr. */
+    char name[NOVAKMS_CHILD_NAME_BYTES];
     uint32_t version;
     uint8_t public_key[NOVAKMS_PUBLIC_KEY_BYTES_MAX];
     size_t public_key_len;
@@ -72,6 +72,15 @@ NOVAKMS_API enum novakms_code novakms_get_wallet(struct novakms *client, const c
                                                  struct novakms_span user_id,
                                                  struct novakms_wallet *out,
                                                  char error[NOVAKMS_TEXT_BYTES]);
+
+/* Gets the Taproot address of a secp256k1 wallet, for an output without scripts (BIP 86); a blocking call. To spend
+ * from it, call novakms_sign_schnorr with is_taproot. `address` is empty on failure. Has the errors of
+ * novakms_get_schnorr_key. */
+NOVAKMS_API enum novakms_code
+novakms_get_taproot_address(struct novakms *client, const struct novakms_wallet *wallet,
+                            enum novakms_bitcoin_network network,
+                            char address[NOVAKMS_TAPROOT_ADDRESS_BYTES],
+                            char error[NOVAKMS_TEXT_BYTES]);
 
 #ifdef __cplusplus
 }

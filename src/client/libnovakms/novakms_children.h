@@ -3,7 +3,8 @@
  *
  * The calls of novakms_keys.h that use or describe a key also accept NAME#CONTEXT as its name. A child shares the
  * type, versions, disables and visibility of NAME. A context has printable ASCII characters except space, : and #.
- * Signing and public keys need a version other than 0. A selector precedes the context: NAME@GENERATION#CONTEXT.
+ * Signing and public keys need a version other than 0; MACs do not.
+ * A selector precedes the context: NAME@GENERATION#CONTEXT.
  *
  * The client skips nodes of 0.2.0, and returns UNIMPLEMENTED if it finds no newer node. */
 #pragma once

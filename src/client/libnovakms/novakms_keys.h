@@ -9,8 +9,8 @@
  * A name has 1 to 128 characters from A-Z a-z 0-9 . _ - / and starts with a letter, a digit or _. A
  * key has versions 1, 2, ... In arguments, version 0 means the newest.
  *
- * To sign, decrypt, rewrap or get a public key with a version whose generation the key's record has
- * lost, pass NAME@GENERATION or NAME@0xPUBLIC_KEY as the name (docs/reference/manual-keys.md).
+ * To sign, decrypt, rewrap, use a MAC or get a public key with a version whose generation the key's
+ * record has lost, pass NAME@GENERATION or NAME@0xPUBLIC_KEY as the name (docs/reference/manual-keys.md).
  *
  * Errors, besides those of any call:
  *   NOT_FOUND            there is no such key, version or secret.
@@ -34,6 +34,19 @@ extern "C" {
 #define NOVAKMS_PLAINTEXT_BYTES_MAX 1048576
 /* A ciphertext is this much longer than its plaintext. */
 #define NOVAKMS_CIPHERTEXT_OVERHEAD_BYTES 49
+/* A MAC is the byte 1, the key's version in 4 bytes (big-endian), and the bare HMAC-SHA-256. */
+#define NOVAKMS_MAC_BYTES 37
+#define NOVAKMS_BARE_MAC_BYTES 32
+#define NOVAKMS_SCHNORR_SIGNATURE_BYTES 64
+#define NOVAKMS_X_ONLY_KEY_BYTES 32
+/* Buffer size for a Taproot address of any network, including the NUL. */
+#define NOVAKMS_TAPROOT_ADDRESS_BYTES 65
+
+#if defined(__GNUC__)
+#define NOVAKMS_MUST_CHECK __attribute__((warn_unused_result))
+#else
+#define NOVAKMS_MUST_CHECK
+#endif
 
 enum novakms_key_type {
     NOVAKMS_KEY_TYPE_UNSPECIFIED = 0,
@@ -41,7 +54,15 @@ enum novakms_key_type {
     NOVAKMS_KEY_TYPE_SECP256K1 = 2,    /* Signs, as in Ethereum and Bitcoin. */
     NOVAKMS_KEY_TYPE_ED25519 = 3,      /* Signs, as in RFC 8032. */
     NOVAKMS_KEY_TYPE_P256 = 4,         /* Signs, as in JWT's ES256 and X.509. */
-    NOVAKMS_KEY_TYPE_AGE = 5           /* Decrypts age files. */
+    NOVAKMS_KEY_TYPE_AGE = 5,          /* Decrypts age files. */
+    NOVAKMS_KEY_TYPE_HMAC_SHA256 = 6   /* Computes and verifies MACs. */
+};
+
+enum novakms_bitcoin_network {
+    NOVAKMS_BITCOIN_MAINNET = 0, /* bc1p... */
+    NOVAKMS_BITCOIN_TESTNET = 1, /* tb1p..., for testnet3 and testnet4. */
+    NOVAKMS_BITCOIN_SIGNET = 2,  /* tb1p... */
+    NOVAKMS_BITCOIN_REGTEST = 3  /* bcrt1p... */
 };
 
 /* ---- Parts of results ---- */
@@ -81,6 +102,15 @@ struct novakms_signer {
     uint8_t address[NOVAKMS_WALLET_BYTES];
 };
 
+/* A public key of BIP 340. It has no pointers, so it can be copied. */
+struct novakms_schnorr_key {
+    /* Verifies the signatures. With is_taproot, this is the output key. */
+    uint8_t x_only_key[NOVAKMS_X_ONLY_KEY_BYTES];
+    /* Only novakms_get_schnorr_key sets these two. */
+    bool has_odd_y;                              /* For the control block of a script path. */
+    char address[NOVAKMS_TAPROOT_ADDRESS_BYTES]; /* Empty without is_taproot. */
+};
+
 /* A secret without its value. */
 struct novakms_secret_info {
     const char *name;
@@ -95,7 +125,7 @@ struct novakms_secret_info {
 struct novakms_create_key_args {
     const char *name;
     enum novakms_key_type type;
-    bool is_public; /* Not for XAES_256_GCM, which has no public key. */
+    bool is_public; /* Not for XAES_256_GCM and HMAC_SHA256, which have no public key. */
     /* Optional. FAILED_PRECONDITION, and nothing is created, if version 1 has another public key.
      * Without a generation, the node finds the generation that yields this public key. */
     struct novakms_span expected_public_key;
@@ -190,6 +220,42 @@ struct novakms_sign_args {
     uint32_t timeout_ms;
 };
 
+struct novakms_sign_schnorr_args {
+    const char *name;
+    uint32_t version;
+    /* 32 bytes: a transaction's signature hash, or a Nostr event's id. */
+    struct novakms_span digest;
+    bool is_taproot; /* Signs with the output key of BIP 341, in place of the key itself. */
+    /* With is_taproot: the Merkle root of the output's scripts, 32 bytes. Empty if it has none (BIP 86). */
+    struct novakms_span script_root;
+    uint32_t timeout_ms;
+};
+
+struct novakms_schnorr_key_args {
+    const char *name;
+    uint32_t version;
+    bool is_taproot; /* These two must be the same as for signing. */
+    struct novakms_span script_root;
+    enum novakms_bitcoin_network network; /* Of the address. */
+    uint32_t timeout_ms;
+};
+
+struct novakms_compute_mac_args {
+    const char *name;
+    uint32_t version;
+    struct novakms_span message; /* At most NOVAKMS_PLAINTEXT_BYTES_MAX. */
+    uint32_t timeout_ms;
+};
+
+struct novakms_verify_mac_args {
+    const char *name;
+    /* Required for a bare MAC. Otherwise 0, or the only version that is accepted. */
+    uint32_t version;
+    struct novakms_span message;
+    struct novakms_span mac; /* NOVAKMS_MAC_BYTES, or NOVAKMS_BARE_MAC_BYTES. */
+    uint32_t timeout_ms;
+};
+
 struct novakms_published_key_args {
     uint64_t app_id;
     const char *name;
@@ -271,6 +337,37 @@ NOVAKMS_API enum novakms_code novakms_batch_rewrap(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_sign_with_key(struct novakms *client,
                                                     const struct novakms_sign_args *args,
                                                     struct novakms_result **out);
+
+/* ---- Schnorr signatures (BIP 340), for Taproot and Nostr ----
+ *
+ * Both calls need a SECP256K1 key. They set key_version, schnorr_key, and public_key: the untweaked key as an
+ * uncompressed point, whose bytes 1 to 32 are a Taproot output's internal key. UNIMPLEMENTED if all nodes are of
+ * release 0.3.0 or older. */
+
+/* Returns the signature in `bytes`. The nonce is randomized, so two signatures of one digest differ. */
+NOVAKMS_API enum novakms_code novakms_sign_schnorr(struct novakms *client,
+                                                   const struct novakms_sign_schnorr_args *args,
+                                                   struct novakms_result **out);
+/* Returns the key that verifies the signatures and, with is_taproot, the output's address. */
+NOVAKMS_API enum novakms_code novakms_get_schnorr_key(struct novakms *client,
+                                                      const struct novakms_schnorr_key_args *args,
+                                                      struct novakms_result **out);
+
+/* ---- MACs ----
+ *
+ * Both calls need an HMAC_SHA256 key, and set key_version. They, and the calls that manage such a key, return
+ * UNIMPLEMENTED if all nodes are of release 0.3.0 or older. */
+
+/* Returns the MAC in `bytes`. It names its version, so it stays verifiable after a rotation. A program that keeps
+ * only the last NOVAKMS_BARE_MAC_BYTES must keep key_version too. */
+NOVAKMS_API enum novakms_code novakms_compute_mac(struct novakms *client,
+                                                  const struct novakms_compute_mac_args *args,
+                                                  struct novakms_result **out);
+/* Returns NOVAKMS_OK only if the MAC is valid; reject the message after any other code. INVALID_ARGUMENT if the MAC
+ * is damaged, or belongs to another message, key or application. The comparison takes constant time. */
+NOVAKMS_API NOVAKMS_MUST_CHECK enum novakms_code
+novakms_verify_mac(struct novakms *client, const struct novakms_verify_mac_args *args,
+                   struct novakms_result **out);
 
 /* ---- Public keys ----
  *
@@ -381,6 +478,18 @@ NOVAKMS_API uint64_t novakms_batch_rewrap_start(struct novakms *client,
 NOVAKMS_API uint64_t novakms_sign_with_key_start(struct novakms *client,
                                                  const struct novakms_sign_args *args, void *data,
                                                  novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_sign_schnorr_start(struct novakms *client,
+                                                const struct novakms_sign_schnorr_args *args,
+                                                void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_schnorr_key_start(struct novakms *client,
+                                                   const struct novakms_schnorr_key_args *args,
+                                                   void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_compute_mac_start(struct novakms *client,
+                                               const struct novakms_compute_mac_args *args,
+                                               void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_verify_mac_start(struct novakms *client,
+                                              const struct novakms_verify_mac_args *args,
+                                              void *data, novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_get_public_key_start(struct novakms *client,
                                                   const struct novakms_key_version_args *args,
                                                   void *data, novakms_result_cb result_cb);

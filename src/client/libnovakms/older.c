@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recognizes nodes that have no child keys or no generations. See older.h. */
+/* Recognizes nodes that have no child keys, no generations or no MAC keys. See older.h. */
 #include "libnovakms/older.h"
 
 #include <string.h>
@@ -63,6 +63,9 @@ const char *client_older_lack(const ProtobufCMessage *request, const ProtobufCMe
     if (response != NULL) {
         return generations_match(request, response) ? NULL
                                                     : "it did not use the requested generation";
+    }
+    if (released_refuses_key_type(why)) {
+        return "the key's type is of a later release than the node";
     }
     return refuses_child(request, why) ? "it has no child keys" : NULL;
 }

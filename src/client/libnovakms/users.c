@@ -102,3 +102,18 @@ enum novakms_code novakms_get_wallet(struct novakms *client, const char *name,
     novakms_free(&result);
     return report(why.code, why.text, error);
 }
+
+enum novakms_code novakms_get_taproot_address(struct novakms *client,
+                                              const struct novakms_wallet *wallet,
+                                              enum novakms_bitcoin_network network,
+                                              char address[NOVAKMS_TAPROOT_ADDRESS_BYTES],
+                                              char error[NOVAKMS_TEXT_BYTES]) {
+    const struct novakms_schnorr_key_args args = {
+        .name = wallet->name, .version = wallet->version, .is_taproot = true, .network = network
+    };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    const enum novakms_code code = novakms_get_schnorr_key(client, &args, &result);
+    text_copy(code == NOVAKMS_OK ? result->schnorr_key->address : "", address,
+              NOVAKMS_TAPROOT_ADDRESS_BYTES);
+    return report((enum status_code)code, result->text, error);
+}

@@ -6,7 +6,7 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
     'app') echo 'init pin show check key' ;;
     'app key') echo 'add rotate activate retire' ;;
     'key') echo 'create rotate disable enable show list' ;;
@@ -80,6 +80,7 @@ _novakmsctl_values() {
     *' --limit') echo '' ;;
     *' --measurement') echo '' ;;
     *' --name') echo '' ;;
+    *' --network') echo 'mainnet testnet signet regtest' ;;
     *' --nodes') echo '' ;;
     *' --nonce') echo '' ;;
     'certificate --out') echo 'DIR' ;;
@@ -98,6 +99,7 @@ _novakmsctl_values() {
     *' --salt') echo '' ;;
     *' --save') echo 'FILE' ;;
     *' --scope') echo 'secrets keys secrets,keys audit rotation' ;;
+    *' --script-root') echo '' ;;
     *' --server') echo '' ;;
     *' --server-wallet') echo '' ;;
     *' --sign-with') echo '' ;;
@@ -109,7 +111,7 @@ _novakmsctl_values() {
     *' --text') echo 'FILE' ;;
     *' --timeout') echo '' ;;
     *' --ttl') echo '' ;;
-    *' --type') echo 'xaes-256-gcm secp256k1 ed25519 p256 age' ;;
+    *' --type') echo 'xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256' ;;
     *' --until') echo '' ;;
     *' --version') echo '' ;;
     *) return 1 ;;

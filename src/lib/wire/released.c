@@ -44,3 +44,13 @@ bool released_refuses_key_name(const struct status *status) {
     return status->code == STATUS_INVALID_ARGUMENT &&
            strstr(status->text, "name: must have 1 to 128 characters") != NULL;
 }
+
+bool released_refuses_key_type(const struct status *status) {
+    if (status->code == STATUS_UNAVAILABLE) {
+        return strstr(status->text, "the key's record is of a later release") != NULL;
+    }
+    /* An application's call and an owner's call have different messages. */
+    return status->code == STATUS_INVALID_ARGUMENT &&
+           (strstr(status->text, "type: is 6; it must be") != NULL ||
+            strstr(status->text, "type: is 6, which is not") != NULL);
+}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recognizes the errors of nodes up to release 0.2.0, which send no reason. No other code may branch
+/* Recognizes the errors of released nodes that send no reason for them. No other code may branch
  * on the message of a node's error. Pure; any thread. */
 #pragma once
 
@@ -13,3 +13,6 @@ const char *released_cause(const char *reason);
 /* Returns true if release 0.2.0 refused the spelling of a key's name. Later nodes never say this about a
  * name with a #. */
 bool released_refuses_key_name(const struct status *status);
+/* Returns true if a release up to 0.3.0 refused to create an hmac-sha256 key, or if a node cannot read a key's
+ * record because a later release wrote it. */
+bool released_refuses_key_type(const struct status *status);

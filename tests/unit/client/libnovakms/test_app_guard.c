@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The guard: the request that it sends for each call, what it refuses, and which responses it drops. */
+#include "base/hex.h"
 #include "libnovakms/guard.h"
 #include "libnovakms/novakms.h"
 #include "test.h"
@@ -14,10 +15,11 @@ static const char file_text[] =
     "key='gone ed25519 versions=1-2@0 retired=1-2'\n"
     "key='inbox age versions=1-2@0,3@1 current=2 retired=1'\n"
     "key='many age versions=1-20@0 current=20'\n"
+    "key='tokens hmac-sha256 per-user versions=1-2@0,3@1,4@2 current=3 retired=1'\n"
     "key='users secp256k1 per-user versions=1-2@0,3@1 current=2 retired=1'\n";
 
 static struct app_file file;
-static struct guard_seen seen[5];
+static struct guard_seen seen[6];
 static const struct guard guard = { &file, seen };
 static struct arena arena;
 static struct guard_call call;
@@ -152,6 +154,21 @@ static struct row {
     { "later", "Rewrap", "cards", 0, { 5, 128 }, FAILS(INVALID_ARGUMENT, "does not declare") },
     { "retired_text", "Decrypt", "cards", 3, { 1, 0 }, FAILS(FAILED_PRECONDITION, "retired") },
     { "retired_rewrap", "Rewrap", "cards", 0, { 1, 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "schnorr", "SignSchnorr", "users#a", 0, { 0 }, SENDS("users@0/secp256k1#a", 2) },
+    { "x_only", "GetSchnorrKey", "users#a", 3, { 0 }, SENDS("users@1/secp256k1#a", 3) },
+    { "schnorr_parent", "SignSchnorr", "users", 0, { 0 }, FAILS(INVALID_ARGUMENT, "no user") },
+    { "x_only_parent", "GetSchnorrKey", "users", 0, { 0 }, FAILS(INVALID_ARGUMENT, "no user") },
+    { "schnorr_old", "SignSchnorr", "users#a", 1, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "x_only_old", "GetSchnorrKey", "users#a", 1, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "no_schnorr", "SignSchnorr", "inbox", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Sign") },
+    { "no_x_only", "GetSchnorrKey", "inbox", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Get") },
+    { "mac", "ComputeMac", "tokens#a", 0, { 0 }, SENDS("tokens@1/hmac-sha256#a", 3) },
+    { "mac_former", "ComputeMac", "tokens#a", 2, { 0 }, SENDS("tokens@0/hmac-sha256#a", 2) },
+    { "mac_parent", "ComputeMac", "tokens", 0, { 0 }, FAILS(INVALID_ARGUMENT, "no user") },
+    { "mac_retired", "ComputeMac", "tokens#a", 1, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "mac_undeclared", "ComputeMac", "tokens#a", 5, { 0 }, FAILS(NOT_FOUND, "up to version 4") },
+    { "no_mac", "ComputeMac", "cards", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Compute") },
+    { "no_verify", "VerifyMac", "cards", 0, { 0 }, FAILS(FAILED_PRECONDITION, "has no Verify") },
     { "rotate", "RotateKey", "cards", 0, { 0 }, FAILS(INVALID_ARGUMENT, "app key rotate cards") },
 };
 
@@ -166,6 +183,50 @@ static void test_request(void **state) {
     assert_bound(row->text, row->sent_version);
     assert_bound(row->text, row->sent_version); /* As for a retry. */
     assert_string_equal(guard_name_of(call.given), row->key);
+}
+
+static struct mac_row {
+    const char *name;
+    const char *key;
+    uint32_t version;
+    uint32_t len;
+    uint8_t header[5];
+    enum status_code code;
+    const char *text;
+    uint32_t sent_version;
+} mac_rows[] = {
+    { "verify_former", "tokens#a", 0, 37, { 1, [4] = 2 }, SENDS("tokens@0/hmac-sha256#a", 2) },
+    { "verify_next", "tokens#a", 4, 37, { 1, [4] = 4 }, SENDS("tokens@2/hmac-sha256#a", 4) },
+    { "verify_bare", "tokens#a", 3, 32, { 1, [4] = 2 }, SENDS("tokens@1/hmac-sha256#a", 3) },
+    { "verify_parent", "tokens", 0, 37, { 1, [4] = 2 }, FAILS(INVALID_ARGUMENT, "no user") },
+    { "verify_retired", "tokens#a", 0, 37, { 1, [4] = 1 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "verify_bare_retired", "tokens#a", 1, 32, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
+    { "verify_later", "tokens#a", 0, 37, { 1, [4] = 5 }, FAILS(INVALID_ARGUMENT, "not declare") },
+    { "verify_bare_later", "tokens#a", 5, 32, { 0 }, FAILS(INVALID_ARGUMENT, "not declare") },
+    { "verify_other_version", "tokens#a", 3, 37, { 1, [4] = 1 }, FAILS(INVALID_ARGUMENT, "") },
+    { "verify_version_0", "tokens#a", 0, 37, { 1 }, FAILS(INVALID_ARGUMENT, "mac: ") },
+    { "verify_format", "tokens#a", 0, 37, { 2, [4] = 3 }, FAILS(INVALID_ARGUMENT, "mac: ") },
+    { "verify_cut", "tokens#a", 3, 36, { 1, [4] = 3 }, FAILS(INVALID_ARGUMENT, "mac: ") },
+    { "verify_empty", "tokens#a", 3, 0, { 0 }, FAILS(INVALID_ARGUMENT, "mac: ") },
+    { "verify_no_version", "tokens#a", 0, 32, { 0 }, FAILS(INVALID_ARGUMENT, "version") },
+};
+
+static void test_verify_mac(void **state) {
+    const struct mac_row *row = *state;
+    uint8_t bytes[37] = { 0 };
+    Novakms__V1__VerifyMacRequest *request = begin("VerifyMac", row->key, row->version);
+    request->mac =
+        (ProtobufCBinaryData){ row->len, memcpy(bytes, row->header, sizeof(row->header)) };
+    if (row->code != STATUS_OK) {
+        assert_refused(row->code, row->text);
+        return;
+    }
+    assert_bound(row->text, row->sent_version);
+    for (uint32_t version = 0; version <= 4; version++) {
+        Novakms__V1__VerifyMacResponse response = { .version = version };
+        assert_true((guard_check(&guard, &call, &response.base, &why).err == E_OK) ==
+                    (version == row->sent_version));
+    }
 }
 
 static void test_create(void **state) {
@@ -250,6 +311,89 @@ static void test_a_response_with_any_other_field(void **state) {
                         (wrong == TEST_ROWS(names) || field(response, names[wrong]) == NULL));
         }
     }
+}
+
+static void test_a_response_with_another_mac(void **state) {
+    (void)state;
+    uint8_t bytes[37] = { 1, [4] = 3 };
+    Novakms__V1__ComputeMacResponse response = { .mac = { sizeof(bytes), bytes }, .version = 3 };
+    begin("ComputeMac", "tokens#a", 0);
+    assert_bound("tokens@1/hmac-sha256#a", 3);
+    assert_true(accepts(&response.base));
+    response.version = 4;
+    assert_false(accepts(&response.base));
+    response.version = 3;
+    response.mac.len = 32;
+    assert_false(accepts(&response.base));
+    response.mac.len = sizeof(bytes);
+    bytes[4] = 4;
+    assert_false(accepts(&response.base));
+}
+
+static ProtobufCBinaryData from_hex(const char *hex) {
+    const ProtobufCBinaryData data = { strlen(hex) / 2, arena_take(&arena, strlen(hex) / 2) };
+    assert_ok(hex_decode(span_str(hex), data.data, data.len));
+    return data;
+}
+
+/* The first receiving address of BIP 86. */
+#define INTERNAL_KEY "cc8a4bc64d897bddc5fbc2f670f7a8ba0b386779106cf1223c6fc5d7cd6fc115"
+#define POINT "04" INTERNAL_KEY "7e6f540ae051df90f5e37da8e812aedc999df252737d4f67f8180d85791a3834"
+#define OUTPUT_KEY "a60869f0dbcf1dc659c9cecbaf8050135ea9e8cdc487053f1dc6880949dc684c"
+#define OUTPUT_ADDRESS "bc1p5cyxnuxmeuwuvkwfem96lqzszd02n6xdcjrs20cac6yqjjwudpxqkedrcr"
+
+static void test_an_x_only_key_must_follow_from_the_request(void **state) {
+    (void)state;
+    Novakms__V1__SignSchnorrResponse response = { .version = 2, .public_key = from_hex(POINT) };
+    for (unsigned i = 0; i < 6;
+         i++) { /* Untweaked, BIP 86 and with scripts; each with both keys. */
+        Novakms__V1__SignSchnorrRequest *request = begin("SignSchnorr", "users#a", 0);
+        request->is_taproot = i >= 2;
+        request->script_root = i >= 4 ? from_hex(INTERNAL_KEY) : request->script_root;
+        assert_bound("users@0/secp256k1#a", 2);
+        response.x_only_key = from_hex(i % 2 == 0 ? INTERNAL_KEY : OUTPUT_KEY);
+        assert_true(accepts(&response.base) == (i == 0 || i == 3));
+    }
+    begin("SignSchnorr", "users#a", 3);
+    assert_bound("users@1/secp256k1#a", 3);
+    response.x_only_key = from_hex(INTERNAL_KEY);
+    assert_false(accepts(&response.base));
+    response.version = 3;
+    assert_true(accepts(&response.base));
+    response.public_key.len = 0;
+    assert_false(accepts(&response.base));
+}
+
+static void test_an_address_must_follow_from_the_request(void **state) {
+    (void)state;
+    const Novakms__V1__GetSchnorrKeyResponse right = { .version = 2,
+                                                       .public_key = from_hex(POINT),
+                                                       .x_only_key = from_hex(OUTPUT_KEY),
+                                                       .has_odd_y = true,
+                                                       .address = (char[]){ OUTPUT_ADDRESS } };
+    Novakms__V1__GetSchnorrKeyResponse responses[] = { right, right, right, right, right, right };
+    responses[1].version = 3;
+    responses[2].x_only_key = from_hex(INTERNAL_KEY);
+    responses[3].has_odd_y = !right.has_odd_y;
+    responses[4].address = (char[]){ "" };
+    responses[5].public_key.len--;
+    Novakms__V1__GetSchnorrKeyRequest *request = begin("GetSchnorrKey", "users#a", 0);
+    request->is_taproot = true;
+    assert_bound("users@0/secp256k1#a", 2);
+    for (size_t i = 0; i < TEST_ROWS(responses); i++) {
+        assert_true(accepts(&responses[i].base) == (i == 0));
+    }
+    for (unsigned network = 1; network <= 4; network++) { /* The last is unknown. */
+        request->network = (Novakms__V1__BitcoinNetwork)network;
+        assert_bound("users@0/secp256k1#a", 2);
+        assert_false(accepts(&responses[0].base));
+    }
+    begin("GetSchnorrKey", "users#a", 0);
+    assert_bound("users@0/secp256k1#a", 2);
+    responses[2].has_odd_y = false;
+    assert_false(accepts(&responses[2].base)); /* An untweaked key has no address. */
+    responses[2].address = responses[4].address;
+    assert_true(accepts(&responses[2].base));
 }
 
 static void test_each_entry_of_a_batch_fails_alone(void **state) {
@@ -346,17 +490,21 @@ static void test_only_a_new_enable_ends_a_disable(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[8 + TEST_ROWS(rows)] = {
+    struct CMUnitTest tests[11 + TEST_ROWS(rows) + TEST_ROWS(mac_rows)] = {
         cmocka_unit_test(test_no_method_reaches_an_undeclared_key_or_a_selector),
         cmocka_unit_test(test_create),
         cmocka_unit_test(test_an_age_file_tries_each_usable_version),
         cmocka_unit_test(test_a_response_with_another_ciphertext),
         cmocka_unit_test(test_a_response_with_any_other_field),
+        cmocka_unit_test(test_a_response_with_another_mac),
+        cmocka_unit_test(test_an_x_only_key_must_follow_from_the_request),
+        cmocka_unit_test(test_an_address_must_follow_from_the_request),
         cmocka_unit_test(test_each_entry_of_a_batch_fails_alone),
         cmocka_unit_test(test_a_record_is_shown_as_declared_and_its_disable_stays),
         cmocka_unit_test(test_only_a_new_enable_ends_a_disable),
     };
-    size_t count = 8;
+    size_t count = 11;
     TEST_ADD_ROWS(tests, count, test_request, rows);
+    TEST_ADD_ROWS(tests, count, test_verify_mac, mac_rows);
     return cmocka_run_group_tests_name("app_guard", tests, open_file, close_file);
 }

@@ -212,9 +212,50 @@ static void test_incomplete_responses_are_errors(void **state) {
     expect(w, novakms_get_secret_start(w->client, &name, w, keep), NOVAKMS_INTERNAL);
     expect(w, novakms_get_public_key_start(w->client, &version, w, keep), NOVAKMS_INTERNAL);
     expect(w, novakms_batch_encrypt_start(w->client, &batch, w, keep), NOVAKMS_INTERNAL);
+    const struct novakms_sign_schnorr_args sign = { .name = "k" };
+    const struct novakms_schnorr_key_args key = { .name = "k" };
+    const struct novakms_compute_mac_args compute = { .name = "k" };
+    const struct novakms_verify_mac_args verify = { .name = "k" };
+    expect(w, novakms_sign_schnorr_start(w->client, &sign, w, keep), NOVAKMS_INTERNAL);
+    expect(w, novakms_get_schnorr_key_start(w->client, &key, w, keep), NOVAKMS_INTERNAL);
+    expect(w, novakms_compute_mac_start(w->client, &compute, w, keep), NOVAKMS_INTERNAL);
+    expect(w, novakms_verify_mac_start(w->client, &verify, w, keep), NOVAKMS_INTERNAL);
     batch.entry_count = NOVAKMS_BATCH_COUNT_MAX + 1;
     expect(w, novakms_batch_encrypt_start(w->client, &batch, w, keep), NOVAKMS_INVALID_ARGUMENT);
     close_world(w);
+}
+
+/* What release 0.3.0 says about an hmac-sha256 key: to CreateKey, to the owner's CreateKey, and to DescribeKey. */
+static const struct status older_refusals[] = {
+    { .code = STATUS_INVALID_ARGUMENT,
+      .text = "type: is 6; it must be xaes-256-gcm, secp256k1, ed25519, p256 or age" },
+    { .code = STATUS_INVALID_ARGUMENT, .text = "type: is 6, which is not a key type" },
+    { .code = STATUS_UNAVAILABLE,
+      .text = "name: the key's record is of a later release; use an upgraded node" },
+};
+static const struct status *older_refusal;
+
+static void respond_as_older(const struct scripted_request *r) {
+    response_count++;
+    scripted_fail(r, older_refusal->code, older_refusal->text, NULL);
+}
+
+static void test_nodes_without_mac_keys_are_skipped(void **state) {
+    (void)state;
+    for (size_t i = 0; i < TEST_ROWS(older_refusals); i++) {
+        struct world *w = open_world(2);
+        w->answer = respond_as_older;
+        older_refusal = &older_refusals[i];
+        response_count = 0;
+        assert_true(create(w) > 0);
+        struct novakms_result *r = wait_result(w);
+        assert_result(r, NOVAKMS_UNIMPLEMENTED);
+        assert_non_null(strstr(r->text, "upgrade every node"));
+        assert_int_equal(response_count, 2);
+        assert_false(r->maybe_executed);
+        novakms_free(&r);
+        close_world(w);
+    }
 }
 
 static void respond_secret(const struct scripted_request *r) {
@@ -373,12 +414,13 @@ _Static_assert(offsetof(struct novakms_result, key_version) ==
                "new fields of novakms_result go at its end");
 
 int main(void) {
-    struct CMUnitTest tests[3 + TEST_ROWS(retries) + TEST_ROWS(mixtures)] = {
+    struct CMUnitTest tests[4 + TEST_ROWS(retries) + TEST_ROWS(mixtures)] = {
         cmocka_unit_test(test_incomplete_responses_are_errors),
+        cmocka_unit_test(test_nodes_without_mac_keys_are_skipped),
         cmocka_unit_test(test_secrets),
         cmocka_unit_test(test_only_published_keys_need_no_identity),
     };
-    size_t count = 3;
+    size_t count = 4;
     TEST_ADD_ROWS(tests, count, test_retry, retries);
     TEST_ADD_ROWS(tests, count, test_no_key_of_another_generation, mixtures);
     return cmocka_run_group_tests_name("client_keys", tests, NULL, NULL);

@@ -16,8 +16,30 @@ struct edit {
     struct app_key old;
 };
 
-static bool is_signing(const struct app_key *key) {
-    return key->type != NAMED_KEY_XAES_256_GCM && key->type != NAMED_KEY_AGE;
+/* What the retirement of a version means for a type of key. */
+struct retirement {
+    const char *ends;        /* "cannot ... with version 1" */
+    const char *condition;   /* "Later, when ..." */
+    const char *preparation; /* "First ..." */
+};
+
+static struct retirement retirement_of(const struct app_key *key) {
+    static const char encrypted[] = "all data is encrypted with the new version";
+    if (key->type == NAMED_KEY_XAES_256_GCM) {
+        return (struct retirement){ "decrypt", encrypted,
+                                    "rewrap all data, including its backups" };
+    }
+    if (key->type == NAMED_KEY_AGE) {
+        return (struct retirement){ "decrypt", encrypted,
+                                    "encrypt all data again, to the current recipient" };
+    }
+    if (key->type == NAMED_KEY_HMAC_SHA256) {
+        return (
+            struct retirement){ "compute or verify MACs", "no former MAC must be verified any more",
+                                "replace the MACs that are stored or issued, or let them expire" };
+    }
+    return (struct retirement){ "sign", "nothing depends on the former addresses",
+                                "move all funds and rights away from the former addresses" };
 }
 
 static enum ctl_exit run(const struct ctl_options *o, enum ctl_exit (*change)(struct edit *e),
@@ -130,6 +152,12 @@ static void tell_rotated(const struct edit *e) {
                "and follow `novakmsctl app check`, which moves the pin first.\n",
                app_key_generation(key, key->newest_version));
     }
+    if (key->type == NAMED_KEY_HMAC_SHA256) {
+        printf(
+            "Once the new version is current, the same message gets another MAC. Code that stores\n"
+            "bare MACs, or looks data up by its MAC, must name version %" PRIu32 " first.\n",
+            key->current_version);
+    }
     if (key->is_public) {
         printf("Whoever fetches the public key from a node without naming a version gets the "
                "new one\n"
@@ -178,6 +206,10 @@ static void tell_activated(const struct edit *e) {
     }
     if (key->type == NAMED_KEY_XAES_256_GCM) {
         printf("New ciphertexts use it, and existing ones still decrypt.\n");
+    } else if (key->type == NAMED_KEY_HMAC_SHA256) {
+        printf("The same message gets another MAC. Existing MACs still verify; a bare one needs "
+               "version=%" PRIu32 ".\n",
+               former);
     } else {
         printf("%s public key and address change. Calls with version=%" PRIu32
                " reach the former ones.\n",
@@ -187,9 +219,7 @@ static void tell_activated(const struct edit *e) {
            ".\n",
            key->current_version);
     if (former < key->current_version) {
-        printf("Later, when %s:\n  ", is_signing(key)
-                                          ? "nothing depends on the former addresses"
-                                          : "all data is encrypted with the new version");
+        printf("Later, when %s:\n  ", retirement_of(key).condition);
         ctl_app_put_command(stdout, &e->doc, "key retire %s --version %" PRIu32, key->name,
                             key->current_version - 1);
         printf("\n");
@@ -230,12 +260,10 @@ static void tell_retired(const struct edit *e) {
     }
     (void)ctl_range_text(e->old.retired_version + 1, key->retired_version, range);
     printf("Retired %s of %s. An image with this file cannot %s with %s.\n", range, key->name,
-           is_signing(key) ? "sign" : "decrypt", range);
+           retirement_of(key).ends, range);
     printf("First %s. Then commit the file, and deploy it.\n"
            "Images with an older file are not affected.\n",
-           is_signing(key)              ? "move all funds and rights away from the former addresses"
-           : key->type == NAMED_KEY_AGE ? "encrypt all data again, to the current recipient"
-                                        : "rewrap all data, including its backups");
+           retirement_of(key).preparation);
     if (key->is_public) {
         printf("Nodes publish the retired public keys until the owner runs `novakmsctl key "
                "disable`.\n");

@@ -121,14 +121,15 @@ static bool choose_all(const struct ctl_options *o, struct app_file *file) {
     }
     for (size_t i = 0; i < file->key_count; i++) {
         const struct app_key *key = &file->keys[i];
-        const bool signs = key->type != NAMED_KEY_XAES_256_GCM && key->type != NAMED_KEY_AGE;
-        if (signs && !is_chosen[i] && key->newest_version > key->retired_version + 1) {
+        const bool decrypts = key->type == NAMED_KEY_XAES_256_GCM || key->type == NAMED_KEY_AGE;
+        if (!decrypts && !is_chosen[i] && key->newest_version > key->retired_version + 1) {
             ctl_complain(
                 "%s has the enabled versions %" PRIu32 " to %" PRIu32
-                ", each with its own address. Name the one in use with --current "
+                ", each with its own %s. Name the one in use with --current "
                 "%s=VERSION. SDK calls without a version used the newest, but the AWS port "
                 "used version 1.",
-                key->name, key->retired_version + 1, key->newest_version, key->name);
+                key->name, key->retired_version + 1, key->newest_version,
+                key->type == NAMED_KEY_HMAC_SHA256 ? "MACs" : "address", key->name);
             return false;
         }
     }

@@ -83,6 +83,14 @@ static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newes
     return has_any;
 }
 
+static bool has_mac_key(const struct app_file *file) {
+    size_t idx = 0;
+    while (idx < file->key_count && file->keys[idx].type != NAMED_KEY_HMAC_SHA256) {
+        idx++;
+    }
+    return idx < file->key_count;
+}
+
 void ctl_plan_write(FILE *out, const struct ctl_options *o, const struct ctl_document *doc,
                     const struct ctl_signers *signers) {
     const uint32_t newest = signers->newest;
@@ -100,7 +108,11 @@ void ctl_plan_write(FILE *out, const struct ctl_options *o, const struct ctl_doc
     }
     if (write_step(
             out, doc, newest, STEP_RETIRE,
-            "# Once every image uses them, all funds are moved and all data is rewrapped:\n")) {
+            has_mac_key(&doc->file)
+                ? "# Once every image uses them, all funds are moved, all data is rewrapped,\n"
+                  "# and no former MAC must be verified any more:\n"
+                : "# Once every image uses them, all funds are moved and all data is "
+                  "rewrapped:\n")) {
         (void)fputs(deploy, out);
     }
 }

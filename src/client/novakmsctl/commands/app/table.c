@@ -99,7 +99,7 @@ static const struct ctl_option_use check_options[] = {
 };
 
 static const struct ctl_option_use add_options[] = {
-    { .name = "type", .choices = "xaes-256-gcm secp256k1 ed25519 p256 age" },
+    { .name = "type", .choices = "xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256" },
     { .name = "per-user" },
     { .name = "public" },
     { .name = "app" },

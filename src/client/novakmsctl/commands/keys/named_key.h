@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands for named keys, as the application: named_key.c manages keys, named_key_use.c signs,
- * encrypts and decrypts, and public_key.c shows and verifies public keys. A command prints its result or
- * its error, and returns the exit code. Arguments are borrowed. One thread. */
+ * encrypts, decrypts and handles MACs, and public_key.c shows and verifies public keys. A command prints its
+ * result or its error, and returns the exit code. Arguments are borrowed. One thread. */
 #pragma once
 
 #include "libnovakms/novakms_keys.h"
@@ -27,6 +27,8 @@ enum {
     CTL_ENCRYPT,
     CTL_DECRYPT,
     CTL_REWRAP,
+    CTL_MAC,
+    CTL_VERIFY_MAC,
     CTL_KEY_COMMAND_COUNT
 };
 
@@ -42,6 +44,8 @@ enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_mac(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_verify_mac(const struct ctl_options *o, struct novakms *client);
 
 enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client);
 /* Needs no node. */

@@ -33,9 +33,62 @@ bool ctl_parse_public_key(const char *text, void *field) {
     return ok && key->len > 0; /* An empty variable must not turn the check off. */
 }
 
+bool ctl_parse_script_root(const char *text, void *field) {
+    struct ctl_script_root *root = field;
+    struct writer w = { root->bytes, 0, sizeof(root->bytes) };
+    const char *why = NULL;
+    bool ok = text_read_hex(text_setting(text), &w, &why).err == E_OK;
+    root->len = w.len;
+    return ok && root->len ==
+                     sizeof(root->bytes); /* An empty variable must not select another address. */
+}
+
+bool ctl_parse_network(const char *text, void *field) {
+    static const struct ctl_network networks[] = {
+        { "mainnet", NOVAKMS_BITCOIN_MAINNET },
+        { "testnet", NOVAKMS_BITCOIN_TESTNET },
+        { "signet", NOVAKMS_BITCOIN_SIGNET },
+        { "regtest", NOVAKMS_BITCOIN_REGTEST },
+    };
+    for (size_t i = 0; i < sizeof(networks) / sizeof(networks[0]); i++) {
+        if (text_is(text_setting(text), networks[i].name)) {
+            *(struct ctl_network *)field = networks[i];
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *check_schnorr_and_mac(const struct ctl_options *o) {
+    const struct ctl_keys_options *keys = &o->keys;
+    if (keys->is_bare && keys->key_version == 0) {
+        return "--bare needs --version N, because a bare MAC does not name its version.";
+    }
+    if (!keys->is_taproot && (keys->script_root.len > 0 || keys->network.name != NULL)) {
+        return "--script-root and --network need --taproot.";
+    }
+    if (!keys->is_schnorr && !keys->is_taproot) {
+        return NULL;
+    }
+    if (keys->der) {
+        return "a Schnorr signature has no DER form; leave out --der.";
+    }
+    if (o->app_id != 0) {
+        return "only the application can read its Schnorr keys; leave out --app-id.";
+    }
+    if (o->format == CTL_FORMAT_ADDRESS && !keys->is_taproot) {
+        return "only a Taproot output has an address; use --taproot in place of --schnorr.";
+    }
+    if (o->format == CTL_FORMAT_PEM || o->format == CTL_FORMAT_JWK) {
+        return "an x-only key has no PEM or JWK form; use --format hex, base64 or raw.";
+    }
+    return NULL;
+}
+
 const char *ctl_check_key_options(const struct ctl_options *o) {
     const bool uses_key = o->command->id == CTL_SIGN || o->command->id == CTL_ENCRYPT ||
-                          o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP;
+                          o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP ||
+                          o->command->id == CTL_MAC;
     if (o->command->id == CTL_KEY_CREATE && o->keys.key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
         return "key create needs --type " NAMED_KEY_TYPE_NAMES ".";
     }
@@ -54,7 +107,7 @@ const char *ctl_check_key_options(const struct ctl_options *o) {
         return "--json and --listing exclude each other.";
     }
     if (o->json && o->command->shows_public_key && o->format != CTL_FORMAT_DEFAULT) {
-        return "--json writes the statement with every form of the key; leave out --format.";
+        return "--json writes every form of the key; leave out --format.";
     }
     if (o->json && uses_key && o->format == CTL_FORMAT_RAW && o->out == NULL) {
         return "--json writes hex or base64, not --format raw.";
@@ -67,5 +120,5 @@ const char *ctl_check_key_options(const struct ctl_options *o) {
     if (o->keys.associated_data != NULL && o->keys.associated_data_file != NULL) {
         return "--associated-data and --associated-data-file exclude each other.";
     }
-    return NULL;
+    return check_schnorr_and_mac(o);
 }

@@ -10,6 +10,10 @@ bool ctl_parse_key_type(const char *text, void *field);
 bool ctl_parse_key_version(const char *text, void *field);
 /* Stores a public key, given in hex, in a struct ctl_raw_public_key. */
 bool ctl_parse_public_key(const char *text, void *field);
+/* Stores 32 bytes, given in hex, in a struct ctl_script_root. */
+bool ctl_parse_script_root(const char *text, void *field);
+/* Stores a Bitcoin network such as "signet" in a struct ctl_network. */
+bool ctl_parse_network(const char *text, void *field);
 
 /* Checks which options a command needs, and which exclude each other. Returns a usage error, or NULL. */
 const char *ctl_check_key_options(const struct ctl_options *o);

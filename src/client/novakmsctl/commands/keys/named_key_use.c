@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands that pass standard input through a named key: sign, encrypt, decrypt and rewrap. */
+/* The commands that pass standard input through a named key: sign, encrypt, decrypt, rewrap, mac and verify-mac. */
 #include <ctype.h>
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "aws_kms/blob.h"
@@ -144,16 +145,21 @@ static json_t *output_json(const struct ctl_options *o, const struct output *out
         format = CTL_FORMAT_BASE64;
     }
     const bool is_signature = o->command->id == CTL_SIGN;
+    const enum ctl_format key_format = format == CTL_FORMAT_RAW ? CTL_FORMAT_HEX : format;
+    json_t *x_only_key = NULL;
+    if (result->schnorr_key != NULL) {
+        const struct novakms_span key = { result->schnorr_key->x_only_key,
+                                          NOVAKMS_X_ONLY_KEY_BYTES };
+        x_only_key = ctl_json_bytes(key, key_format);
+    }
     return json_pack(
-        "{s:o,s:s,s:I,s:s*,s:o*}", o->out == NULL ? out->member : "file",
+        "{s:o,s:s,s:I,s:s*,s:o*,s:o*}", o->out == NULL ? out->member : "file",
         o->out == NULL ? ctl_json_bytes(out->bytes, format) : ctl_json_text(o->out), "format",
         format == CTL_FORMAT_RAW ? "raw" : ctl_format_name(format), "version",
         (json_int_t)result->key_version, "type",
         is_signature ? named_key_type_name((enum named_key_type)result->key_type) : NULL,
-        "public_key",
-        is_signature
-            ? ctl_json_bytes(result->public_key, format == CTL_FORMAT_RAW ? CTL_FORMAT_HEX : format)
-            : NULL);
+        "public_key", is_signature ? ctl_json_bytes(result->public_key, key_format) : NULL,
+        "x_only_key", x_only_key);
 }
 
 static enum ctl_exit write_output(const struct ctl_options *o, const struct inputs *in,
@@ -170,7 +176,31 @@ static enum ctl_exit write_output(const struct ctl_options *o, const struct inpu
 
 /* ---- The commands ---- */
 
+static enum ctl_exit sign_schnorr(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a digest", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_sign_schnorr_args args = {
+        .name = o->operands[0],
+        .version = o->keys.key_version,
+        .digest = in.data,
+        .is_taproot = o->keys.is_taproot,
+        .script_root = { o->keys.script_root.bytes, o->keys.script_root.len },
+    };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_sign_schnorr(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    return write_output(o, &in, &(struct output){ "signature", result->bytes, CTL_FORMAT_HEX },
+                        result);
+}
+
 enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
+    if (o->keys.is_schnorr || o->keys.is_taproot) {
+        return sign_schnorr(o, client);
+    }
     AUTO(inputs_close) struct inputs in = { 0 };
     const enum ctl_exit code = read_inputs(o, "a message (sign its digest with --digest)", &in);
     if (code != CTL_DONE) {
@@ -248,4 +278,61 @@ enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client) {
     }
     /* The same format, so that whatever read the old ciphertext reads the new one. */
     return write_output(o, &in, &(struct output){ "ciphertext", result->bytes, in.format }, result);
+}
+
+enum ctl_exit ctl_mac(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a message", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_compute_mac_args args = { .name = o->operands[0],
+                                                   .version = o->keys.key_version,
+                                                   .message = in.data };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_compute_mac(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    const size_t len = o->keys.is_bare ? NOVAKMS_BARE_MAC_BYTES : NOVAKMS_MAC_BYTES;
+    const struct novakms_span mac = { (const uint8_t *)result->bytes.ptr + NOVAKMS_MAC_BYTES - len,
+                                      len };
+    return write_output(o, &in, &(struct output){ "mac", mac, CTL_FORMAT_HEX }, result);
+}
+
+/* The length tells the encoding: a bare MAC in hex is longer than a full one in base64. */
+static bool decode_mac(const char *operand, struct writer *out) {
+    const struct span text = text_trim(span_str(operand));
+    const char *why = "";
+    const struct rc rc = text.len >= 2 * (size_t)NOVAKMS_BARE_MAC_BYTES
+                             ? text_read_hex(text, out, &why)
+                             : ctl_base64_decode(text, out, &why);
+    return rc.err == E_OK && (out->len == NOVAKMS_MAC_BYTES || out->len == NOVAKMS_BARE_MAC_BYTES);
+}
+
+enum ctl_exit ctl_verify_mac(const struct ctl_options *o, struct novakms *client) {
+    uint8_t bytes[NOVAKMS_MAC_BYTES] = { 0 };
+    struct writer mac = { bytes, 0, sizeof(bytes) };
+    if (!decode_mac(o->operands[1], &mac)) {
+        ctl_complain("the MAC must have 37 bytes, or 32 if it is bare, in hex or base64.");
+        return CTL_USAGE;
+    }
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a message", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_verify_mac_args args = { .name = o->operands[0],
+                                                  .version = o->keys.key_version,
+                                                  .message = in.data,
+                                                  .mac = { mac.ptr, mac.len } };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_verify_mac(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    if (o->json) {
+        return ctl_json_print(
+            json_pack("{s:b,s:I}", "is_valid", 1, "version", (json_int_t)result->key_version));
+    }
+    printf("The MAC is valid, and is of version %" PRIu32 ".\n", result->key_version);
+    return CTL_DONE;
 }

@@ -13,6 +13,16 @@ struct ctl_raw_public_key {
     size_t len; /* 0: not given. */
 };
 
+struct ctl_script_root {
+    uint8_t bytes[32];
+    size_t len; /* 0: not given. */
+};
+
+struct ctl_network {
+    const char *name; /* Static. NULL: not given. */
+    enum novakms_bitcoin_network id;
+};
+
 /* A version of 0 was not given. */
 struct ctl_keys_options {
     enum ctl_format input_format;
@@ -26,6 +36,11 @@ struct ctl_keys_options {
     const char *associated_data_file;
     bool is_digest;
     bool der;
+    bool is_schnorr;
+    bool is_taproot;
+    struct ctl_script_root script_root;
+    struct ctl_network network;
+    bool is_bare;
     bool is_listing;
     const char *name;
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands public-key and verify-statement. Every form of a key is computed from its signed bytes. */
+/* The commands public-key and verify-statement. Every form of a statement's key is computed from its signed bytes. */
 #include <unistd.h>
 
 #include "libnovakms/novakms_children.h"
@@ -39,7 +39,39 @@ static enum ctl_exit print_statement(const struct ctl_options *o, const char *na
     return CTL_DONE;
 }
 
+static enum ctl_exit show_schnorr_key(const struct ctl_options *o, struct novakms *client) {
+    const struct novakms_schnorr_key_args args = {
+        .name = o->operands[0],
+        .version = o->keys.key_version,
+        .is_taproot = o->keys.is_taproot,
+        .script_root = { o->keys.script_root.bytes, o->keys.script_root.len },
+        .network = o->keys.network.id,
+    };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_get_schnorr_key(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    const struct novakms_schnorr_key *key = result->schnorr_key;
+    const struct novakms_span x_only = { key->x_only_key, sizeof(key->x_only_key) };
+    if (o->json) {
+        return ctl_json_print(json_pack(
+            "{s:I,s:o,s:o,s:b,s:o*}", "version", (json_int_t)result->key_version, "public_key",
+            ctl_json_bytes(result->public_key, CTL_FORMAT_HEX), "x_only_key",
+            ctl_json_bytes(x_only, CTL_FORMAT_HEX), "has_odd_y", (int)key->has_odd_y, "address",
+            args.is_taproot ? ctl_json_text(key->address) : NULL));
+    }
+    if (o->format != CTL_FORMAT_ADDRESS) {
+        return ctl_write_bytes(STDOUT_FILENO, x_only, ctl_format_or(o->format, CTL_FORMAT_HEX));
+    }
+    ctl_print_text(stdout, key->address);
+    printf("\n");
+    return CTL_DONE;
+}
+
 enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client) {
+    if (o->keys.is_schnorr || o->keys.is_taproot) {
+        return show_schnorr_key(o, client);
+    }
     const struct novakms_key_version_args own = { .name = o->operands[0],
                                                   .version = o->keys.key_version };
     const struct novakms_published_key_args published = { .app_id = o->app_id,
