@@ -7,9 +7,11 @@ These orders have their arguments in "request". All but the first use the connec
     Wallet (name, id, version)   {"name", "address"}; the wallet becomes the signer of sdk_keys.py
     CurrentSigner (name)         {"version"} of a signer that names none
     ForUser (name, id)           uses every call that takes a user: {"ciphertexts", "plaintexts",
-                                 "publicKeys"}. The first ciphertext has the associated data "row".
+                                 "publicKeys", "macs"}. The first ciphertext has the associated data
+                                 "row". The second MAC is bare, of version 1.
     Defaults (kdf, generation)   a Derive with these options, a BatchDerive with and without, and a Put
-    BadIds                       the {"codes"} of calls with the language's values that are not ids
+    BadIds                       the {"codes"} of calls with the language's values that are not ids,
+                                 and of bare MACs without a version
 """
 import json
 from pathlib import Path
@@ -18,6 +20,7 @@ from typing import Any
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, ROOT, UNIMPLEMENTED
 from sdk_drivers import Driver
 from sdk_keys import APP_ID, TYPES, Caller, address_of, decoded, private_key
+from sdk_schnorr import expected_mac
 from sdk_scripts import encoded
 from wallets import keccak256
 
@@ -26,10 +29,12 @@ VECTORS = json.loads((ROOT / "tests/vectors/user-ids.json").read_text())
 FILE = f"""format=1
 derive_kdf=nova-v2
 key='cards xaes-256-gcm versions=1 current=1'
+key='hooks hmac-sha256 versions=1 current=1'
 key='{"k" * 128} secp256k1 per-user versions=1 current=1'
 key='logins p256 per-user versions=1 current=1'
 key='posts ed25519 per-user versions=1 current=1'
 key='sdk/notes xaes-256-gcm per-user versions=1 current=1'
+key='sessions hmac-sha256 per-user versions=1-3 current=2'
 key='treasury secp256k1 versions=1-3 current=2'
 key='users secp256k1 per-user versions=1-3 current=2'
 """
@@ -92,7 +97,9 @@ def check_encryption_for_a_user(call: Caller) -> None:
             assert "response" in call("Decrypt", {"name": "sdk/notes#" + context, **request})
             assert call("Decrypt", {"name": "sdk/notes#43", **request})["code"] == INVALID_ARGUMENT
         addresses = ["0x" + keccak256(decoded(key)[1:])[12:].hex() for key in made["publicKeys"]]
-        assert addresses == [address_of(wallet_key("users#" + context))] * 2
+        assert addresses == [address_of(wallet_key("users#" + context))] * 4
+        current, former = (expected_mac("sessions#" + context, version, b"text") for version in (2, 1))
+        assert made["macs"] == [encoded(current), encoded(former[5:])]
 
 
 CHECKS = [check_the_vectors, check_versions_and_types, check_encryption_for_a_user]

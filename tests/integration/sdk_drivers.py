@@ -15,7 +15,7 @@ takes these compound methods, whose arguments are beside "method":
     BecomeUser (uid)                           calls setuid: {"uid"}, or {"disabled": why}
 
 A failed item of BatchPut has a stamp if it is maybeExecuted. sdk_keys.py describes the orders for named
-keys, sdk_app.py those for a connected client, and sdk_features.py some more.
+keys, sdk_app.py those for a connected client, and sdk_schnorr.py and sdk_features.py some more.
 
 A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
 (write without end, four at a time) and Count (how those went).
@@ -135,6 +135,8 @@ class Workshop:
                  tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
                  ln -s "$SDK"/typescript/node_modules/{@*,ethers,viem} node_modules/
                  ln -s "$ROOT"/.cache/sdk/node-libraries/node_modules/{esbuild,jose} node_modules/
+                 ln -s "$ROOT"/.cache/sdk/node-libraries/node_modules/{bitcoinjs-lib,nostr-tools} \\
+                     "$ROOT"/.cache/sdk/node-libraries/node_modules/tiny-secp256k1 node_modules/
                  cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/driver" ./driver''', folder)
         self.commands: dict[str, list[Any]] = {
             "python": [PYTHON, DRIVERS / "python/sdk.py"],

@@ -39,7 +39,7 @@ from wallets import keccak256
 APP_ID = 1001
 VECTORS = json.loads((ROOT / "tests/vectors/named-keys.json").read_text())
 GENERATIONS = json.loads((ROOT / "tests/vectors/generations.json").read_text())
-TYPES = {"xaes-256-gcm": 1, "secp256k1": 2, "ed25519": 3, "p256": 4, "age": 5}
+TYPES = {"xaes-256-gcm": 1, "secp256k1": 2, "ed25519": 3, "p256": 4, "age": 5, "hmac-sha256": 6}
 CURVE_ORDER = int(ecdsa.SECP256k1.order)
 Caller = Callable[..., Any]
 decoded = base64.b64decode

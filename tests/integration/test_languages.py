@@ -30,6 +30,7 @@ import sdk_frames
 import sdk_helpers
 import sdk_keys
 import sdk_load
+import sdk_schnorr
 import sdk_scripts
 import sdk_services
 import sdk_transport
@@ -358,7 +359,7 @@ def test_another_users_socket_gets_nothing(sdk: Driver, path: Path) -> None:
 
 # --- named keys and secrets --------------------------------------------------------------------------
 
-@pytest.mark.parametrize("check", sdk_keys.CHECKS)
+@pytest.mark.parametrize("check", sdk_keys.CHECKS + sdk_schnorr.CHECKS)
 @pytest.mark.parametrize("name", SDKS)
 def test_named_keys(callers: Any, node: Node, tmp_path: Path, name: str, check: Any) -> None:
     check(sdk_keys.App(callers, name, node, tmp_path))
@@ -378,6 +379,7 @@ def test_statements_are_verified_offline(shop: Workshop, path: Path, name: str) 
 
 
 def test_named_keys_after_failures(sdk: Driver, scripted: Driver) -> None:
+    sdk_schnorr.check_failures(sdk, scripted)
     sdk_keys.check_failures(sdk, scripted)
 
 
@@ -399,6 +401,12 @@ def test_connect_and_wallets(callers: Any, agent_socket: Path, app_socket: Path,
     assert callers[name]("Connect", {"socket": str(app_socket)}) == {"ok": True}
     for check in sdk_app.CHECKS:
         check(callers[name])
+
+
+@pytest.mark.parametrize("name", SDKS)
+def test_btcd_accepts_a_wallets_taproot_spends(callers: Any, app_socket: Path, name: str) -> None:
+    callers[name]("Connect", {"socket": str(app_socket)})
+    sdk_schnorr.check_taproot_spends(callers[name], callers["go"])
 
 
 def test_connect_uses_the_files_settings(callers: Any, scripted: Driver, path: Path) -> None:

@@ -97,6 +97,15 @@ func newError(code codes.Code, message string, wrote bool) *Error {
 	return e
 }
 
+// explainOldRelease is for the errors of calls that release 0.3.0 lacks. It accepts nil.
+func explainOldRelease(err error) error {
+	if failure, ok := err.(*Error); ok && failure.Code == codes.Unimplemented {
+		failure.Message = "Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and " +
+			"every node (" + failure.Message + ")"
+	}
+	return err
+}
+
 // contextError converts the error of a context that is done.
 func contextError(ctx context.Context, wrote bool) *Error {
 	s := status.FromContextError(ctx.Err())

@@ -20,10 +20,11 @@ type KeyType string
 
 const (
 	XAES256GCM KeyType = "xaes-256-gcm" // Authenticated encryption.
-	Secp256k1  KeyType = "secp256k1"    // ECDSA as in Ethereum.
+	Secp256k1  KeyType = "secp256k1"    // ECDSA as in Ethereum, and BIP 340.
 	Ed25519    KeyType = "ed25519"      // RFC 8032.
 	P256       KeyType = "p256"         // ECDSA with SHA-256, as in JWT's ES256 and X.509.
 	Age        KeyType = "age"          // An X25519 recipient of age files.
+	HMACSHA256 KeyType = "hmac-sha256"  // Message authentication.
 )
 
 // Newest, as a version of a named key, selects the newest version, or the application file's current version.
@@ -35,6 +36,7 @@ var keyTypes = map[KeyType]pb.KeyType{
 	Ed25519:    pb.KeyType_KEY_TYPE_ED25519,
 	P256:       pb.KeyType_KEY_TYPE_P256,
 	Age:        pb.KeyType_KEY_TYPE_AGE,
+	HMACSHA256: pb.KeyType_KEY_TYPE_HMAC_SHA256,
 }
 
 // KeyInfo describes a named key.
@@ -105,7 +107,7 @@ func (c *Client) CreateKey(ctx context.Context, name string, keyType KeyType,
 	number, ok := keyTypes[keyType]
 	if !ok {
 		return CreatedKey{}, errorf(codes.InvalidArgument,
-			"type: must be one of xaes-256-gcm, secp256k1, ed25519, p256, age")
+			"type: must be one of xaes-256-gcm, secp256k1, ed25519, p256, age, hmac-sha256")
 	}
 	if err := checkExpectedKey(o.ExpectedPublicKey); err != nil {
 		return CreatedKey{}, err

@@ -93,7 +93,7 @@ func (c *Client) Signer(ctx context.Context, name string, version uint32, option
 // PublicKey returns the pinned version and public key.
 func (s *Signer) PublicKey() PublicKey {
 	key := s.key
-	key.Raw = append([]byte(nil), key.Raw...)
+	key.Raw = clone(key.Raw)
 	return key
 }
 

@@ -131,3 +131,49 @@ func (u User) GetPublicKey(ctx context.Context, name string, version uint32) (Pu
 	}
 	return u.client.GetPublicKey(ctx, key, version)
 }
+
+// SignSchnorr is Client.SignSchnorr with this user's key.
+func (u User) SignSchnorr(ctx context.Context, name string, digest []byte,
+	options *SchnorrOptions) (SchnorrSignature, error) {
+	key, err := u.key(name)
+	if err != nil {
+		return SchnorrSignature{}, err
+	}
+	return u.client.SignSchnorr(ctx, key, digest, options)
+}
+
+// GetSchnorrKey is Client.GetSchnorrKey with this user's key.
+func (u User) GetSchnorrKey(ctx context.Context, name string, options *SchnorrKeyOptions) (SchnorrKey, error) {
+	key, err := u.key(name)
+	if err != nil {
+		return SchnorrKey{}, err
+	}
+	return u.client.GetSchnorrKey(ctx, key, options)
+}
+
+// ComputeMAC is Client.ComputeMAC with this user's key.
+func (u User) ComputeMAC(ctx context.Context, name string, message []byte) ([]byte, error) {
+	key, err := u.key(name)
+	if err != nil {
+		return nil, err
+	}
+	return u.client.ComputeMAC(ctx, key, message)
+}
+
+// ComputeBareMAC is Client.ComputeBareMAC with this user's key.
+func (u User) ComputeBareMAC(ctx context.Context, name string, message []byte, version uint32) ([]byte, error) {
+	key, err := u.key(name)
+	if err != nil {
+		return nil, err
+	}
+	return u.client.ComputeBareMAC(ctx, key, message, version)
+}
+
+// VerifyMAC is Client.VerifyMAC with this user's key.
+func (u User) VerifyMAC(ctx context.Context, name string, message, mac []byte, options *VerifyMACOptions) error {
+	key, err := u.key(name)
+	if err != nil {
+		return err
+	}
+	return u.client.VerifyMAC(ctx, key, message, mac, options)
+}

@@ -41,7 +41,12 @@ export function connectedOrders(useSigner) {
       const row = { ...o, associatedData: "row" };
       const one = await kms.encrypt(name, "text", row);
       const many = await kms.batchEncrypt(name, ["text"], o);
+      const mac = await kms.computeMac("sessions", "text", o);
+      const bare = await kms.computeBareMac("sessions", "text", 1, o);
+      await kms.verifyMac("sessions", "text", mac, o);
+      await kms.verifyMac("sessions", "text", bare, { ...o, version: 1 });
       return {
+        macs: encoded([mac, bare]),
         ciphertexts: encoded([
           await kms.rewrap(name, one, row),
           ...(await kms.batchRewrap(name, many, o)),
@@ -54,6 +59,8 @@ export function connectedOrders(useSigner) {
         publicKeys: encoded([
           (await kms.sign("users", Buffer.alloc(32), o)).publicKey,
           (await kms.getPublicKey("users", o)).raw,
+          (await kms.signSchnorr("users", Buffer.alloc(32), o)).publicKey,
+          (await kms.getSchnorrKey("users", o)).publicKey,
         ]),
       };
     },
@@ -68,7 +75,9 @@ export function connectedOrders(useSigner) {
         kms.wallet("users", user),
         kms.encrypt("cards", "", { user }),
         kms.batchEncrypt("cards", [""], { user }),
+        kms.computeMac("hooks", "", { user }),
       ]);
+      calls.push(kms.computeBareMac("hooks", "", 0), kms.computeBareMac("hooks", ""));
       return { codes: await Promise.all(calls.map(code)) };
     },
   };

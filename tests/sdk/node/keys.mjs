@@ -7,7 +7,8 @@ import { KmsError, ciphertextVersion } from "novakms";
 import { GetPublicKeyResponseSchema, KeyService, PublicKeyService } from "novakms/v1/keys_pb";
 import { connectedOrders } from "./connected.mjs";
 
-const TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"];
+const TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age", "hmac-sha256"];
+const NETWORKS = [undefined, "testnet", "signet", "regtest"];
 const METHODS = [...KeyService.methods, ...PublicKeyService.methods];
 
 const fromHex = (text) => Buffer.from(text.slice(2), "hex");
@@ -50,6 +51,11 @@ function singleCalls(kms) {
   const aad = (r, o) => ({ associatedData: r.associatedData, ...o });
   const version = (r, o) => ({ version: r.version, ...o });
   const generation = (r, o) => ({ generation: r.optionalGeneration.value, ...o });
+  const tweak = (r, o) => ({
+    taproot: r.isTaproot,
+    scriptRoot: r.scriptRoot.length ? r.scriptRoot : undefined,
+    ...version(r, o),
+  });
   const batch = (name) => async (r, o) => {
     const items = r.entries.map(({ input: data, associatedData }) =>
       associatedData.length ? { data, associatedData } : data,
@@ -94,6 +100,15 @@ function singleCalls(kms) {
     BatchRewrap: batch("batchRewrap"),
     Sign: (r, o) =>
       kms.sign(r.name, r.input, { isDigest: r.isDigest, ...version(r, o) }).then(typed),
+    SignSchnorr: (r, o) => kms.signSchnorr(r.name, r.digest, tweak(r, o)),
+    GetSchnorrKey: (r, o) =>
+      kms.getSchnorrKey(r.name, { network: NETWORKS[r.network], ...tweak(r, o) }),
+    ComputeMac: async (r, o) => ({
+      mac: await (r.version
+        ? kms.computeBareMac(r.name, r.message, r.version, o)
+        : kms.computeMac(r.name, r.message, o)),
+    }),
+    VerifyMac: (r, o) => kms.verifyMac(r.name, r.message, r.mac, version(r, o)).then(() => ({})),
     GetPublicKey: (r, o) => kms.getPublicKey(r.name, version(r, o)).then(publicKey),
     GetPublishedKey: (r, o) => kms.getPublishedKey(r.appId, r.name, version(r, o)).then(publicKey),
     async GetSecret(r, o) {
@@ -107,6 +122,7 @@ function singleCalls(kms) {
 /** Returns a function of (request, options) for each method. */
 export function keyOrders(kms) {
   let signer;
+  let schnorr;
   const orders = {
     ...connectedOrders((wallet) => {
       signer = wallet;
@@ -117,6 +133,21 @@ export function keyOrders(kms) {
     },
     SignerSign: async ({ data, isDigest }, o) => ({
       signature: (await signer.sign(fromBase64(data), { isDigest, ...o })).toString("base64"),
+    }),
+    async Taproot({ network, scriptRoot }, o) {
+      schnorr = await signer.taproot(network, { scriptRoot: fromBase64(scriptRoot), ...o });
+      const encoded = ["xOnlyKey", "outputScript", "internalKey"].map((name) => [
+        name,
+        schnorr[name].toString("base64"),
+      ]);
+      return { ...Object.fromEntries(encoded), address: schnorr.address, hasOddY: schnorr.hasOddY };
+    },
+    async Schnorr() {
+      schnorr = signer.schnorr();
+      return { xOnlyKey: schnorr.xOnlyKey.toString("base64") };
+    },
+    SchnorrSign: async ({ data }, o) => ({
+      signature: (await schnorr.sign(fromBase64(data), o)).toString("base64"),
     }),
     async VerifyStatement({ statement, appId, signers, signer: pinned = signers, name }) {
       const { verifyStatement } = await import("novakms/statement");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The SDK with JSON, bundlers and a recent TypeScript, against the agent at $NOVAKMS_SOCKET.
-// $SIGNER is the statement signer, and $LIBRARIES holds the packages of tests/sdk/node-libraries.
+// The SDK with JSON, bundlers, Bitcoin and Nostr libraries and a recent TypeScript, against the agent at
+// $NOVAKMS_SOCKET. $SIGNER is the statement signer, and $LIBRARIES holds the packages of
+// tests/sdk/node-libraries.
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,8 +9,11 @@ import { createRequire } from "node:module";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { runInNewContext } from "node:vm";
+import { Psbt, initEccLib, payments } from "bitcoinjs-lib";
 import { build } from "esbuild";
+import { verifyEvent } from "nostr-tools/pure";
 import { Client } from "novakms";
+import * as ecc from "tiny-secp256k1";
 
 const { SIGNER, LIBRARIES } = process.env;
 const kms = new Client({ timeoutMs: 120_000 });
@@ -60,14 +64,66 @@ test("the README's command makes an ES module bundle that runs", () => {
   execSync(`"$LIBRARIES"/.bin/${command} && node bundle.mjs`);
 });
 
-test("results have the types that Web Crypto and viem ask for", () => {
+async function childSigner() {
+  await publicKey("secp256k1");
+  return kms.signer("libraries/secp256k1#ada", 1);
+}
+
+test("bitcoinjs-lib computes the same Taproot address, and signs a PSBT", async () => {
+  initEccLib(ecc);
+  const signer = await childSigner();
+  for (const hash of [undefined, Buffer.alloc(32, 7)]) {
+    const scriptRoot = hash && Buffer.from(hash);
+    const taproot = await signer.taproot("mainnet", { scriptRoot });
+    scriptRoot?.fill(0); // The signer has its own copy.
+    const internalPubkey = signer.publicKey.raw.subarray(1, 33);
+    assert.equal(taproot.address, payments.p2tr({ internalPubkey, hash }).address);
+    const psbt = new Psbt().addOutput({ address: taproot.address, value: 9000n }).addInput({
+      hash: "11".repeat(32),
+      index: 0,
+      witnessUtxo: { script: taproot.outputScript, value: 10_000n },
+      tapInternalKey: taproot.internalKey,
+      ...(hash && { tapMerkleRoot: hash }),
+    });
+    await assert.rejects(psbt.signInputAsync(0, signer.schnorr()));
+    await psbt.signInputAsync(0, taproot);
+    assert(
+      psbt.validateSignaturesOfInput(0, (key, sighash, sig) =>
+        ecc.verifySchnorr(sighash, key, sig),
+      ),
+    );
+    assert.equal(psbt.finalizeAllInputs().extractTransaction().ins[0].witness[0].length, 64);
+  }
+});
+
+test("nostr-tools verifies a signed event", async () => {
+  const nostr = (await childSigner()).nostr();
+  const template = {
+    kind: 1,
+    created_at: 1_700_000_000,
+    tags: [["t", "kms"]],
+    content: '«"gm"»\n🔑',
+  };
+  const event = await nostr.signEvent(template);
+  assert.equal(event.pubkey, await nostr.getPublicKey());
+  assert(!verifyEvent({ ...event, content: "gn" }));
+  assert(verifyEvent(event));
+  await assert.rejects(nostr.signEvent({ kind: 1, content: "gm" }), { code: "INVALID_ARGUMENT" });
+});
+
+test("results have the types that Web Crypto, viem, bitcoinjs-lib and nostr-tools ask for", () => {
   writeFileSync(
     "types.mts",
     `import { Client } from "novakms";
     import { kmsAccount } from "novakms/viem";
     import type { LocalAccount } from "viem";
     import type { ToSimple7702SmartAccountParameters as Smart } from "viem/account-abstraction";
+    import type { SignerAsync } from "bitcoinjs-lib";
+    import type { Signer as NostrSigner } from "nostr-tools/signer";
     const kms = new Client();
+    const wallet = await kms.wallet("k", 1);
+    (await wallet.taproot("mainnet")) satisfies SignerAsync;
+    wallet.nostr() satisfies NostrSigner;
     for (const key of [await kms.derive("p"), (await kms.generateDataKey("k")).plaintext])
       await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["encrypt"]);
     const account = kmsAccount(await kms.signer("k", 1));

@@ -1,17 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python driver's orders for a connected client (tests/integration/sdk_app.py)."""
-import base64
 import uuid
 from typing import Any
 
 import novakms
-from keys import Keys
+from keys import Keys, encoded
 
 BAD_IDS = [None, "", True, False, 1.0, "\ud800", b"42", uuid.UUID(int=1), [1]]
-
-
-def encoded(data: bytes) -> str:
-    return base64.b64encode(data).decode()
 
 
 class App:
@@ -51,9 +46,11 @@ class App:
                 call("put", "k", "")
                 return {"ok": True}
             case "BadIds":
-                return {"codes": [code for bad in BAD_IDS for code in (
+                bare = [self.code("compute_bare_mac", "hooks", "", version=v) for v in (0, None)]
+                return {"codes": bare + [code for bad in BAD_IDS for code in (
                     self.code("wallet", "users", bad), self.code("encrypt", "cards", "", user=bad),
-                    self.code("batch_encrypt", "cards", [""], user=bad))]}
+                    self.code("batch_encrypt", "cards", [""], user=bad),
+                    self.code("compute_mac", "hooks", "", user=bad))]}
         return None
 
     def for_user(self, name: str, user: Any) -> Any:
@@ -64,7 +61,14 @@ class App:
         ciphertexts = [call("rewrap", one, associated_data="row"), *call("batch_rewrap", many),
                        call("generate_data_key").ciphertext]
         plaintexts = [call("decrypt", one, associated_data="row"), *call("batch_decrypt", many)]
-        return {"ciphertexts": list(map(encoded, ciphertexts)),
+        mac = self.call("compute_mac", "sessions", "text", user=user)
+        bare = self.call("compute_bare_mac", "sessions", "text", version=1, user=user)
+        self.call("verify_mac", "sessions", "text", mac, user=user)
+        self.call("verify_mac", "sessions", "text", bare, version=1, user=user)
+        public_keys = [self.call("sign", "users", bytes(32), user=user).public_key,
+                       self.call("get_public_key", "users", user=user).raw,
+                       self.call("sign_schnorr", "users", bytes(32), user=user).public_key,
+                       self.call("get_schnorr_key", "users", user=user).public_key]
+        return {"ciphertexts": list(map(encoded, ciphertexts)), "macs": [encoded(mac), encoded(bare)],
                 "plaintexts": list(map(encoded, plaintexts)),
-                "publicKeys": [encoded(self.call("sign", "users", bytes(32), user=user).public_key),
-                               encoded(self.call("get_public_key", "users", user=user).raw)]}
+                "publicKeys": list(map(encoded, public_keys))}

@@ -11,7 +11,8 @@ from google.protobuf.json_format import ParseDict
 import novakms
 from novakms.v1 import keys_pb2
 
-TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"]
+TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age", "hmac-sha256"]
+NETWORKS = ["mainnet", "testnet", "signet", "regtest"]
 METHODS = {method.name: method for service in keys_pb2.DESCRIPTOR.services_by_name.values()
            for method in service.methods}
 
@@ -47,11 +48,20 @@ def ciphertext(data: bytes) -> dict[str, Any]:
     return {"ciphertext": data, "version": novakms.ciphertext_version(data)}
 
 
+def encoded(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def tweak(r: Any) -> dict[str, Any]:
+    return {"version": r.version, "taproot": r.is_taproot, "script_root": r.script_root or None}
+
+
 class Keys:
     def __init__(self, kms: Any, wait_for: Callable[[Any], Any]) -> None:
         self.kms = kms
         self.wait_for = wait_for
         self.signer: Any = None
+        self.schnorr: Any = None
 
     def obey(self, order: Any) -> Any:
         """Returns None for an order that is not about named keys."""
@@ -69,7 +79,18 @@ class Keys:
                 return public_key(self.signer.public_key)
             case "SignerSign":
                 signed = call(self.signer.sign, base64.b64decode(a["data"]), is_digest="isDigest" in a)
-                return {"signature": base64.b64encode(signed).decode()}
+                return {"signature": encoded(signed)}
+            case "Taproot":
+                root = base64.b64decode(a["scriptRoot"]) if "scriptRoot" in a else None
+                t = self.schnorr = call(self.signer.taproot, a["network"], script_root=root)
+                return {"xOnlyKey": encoded(t.x_only_key), "outputScript": encoded(t.output_script),
+                        "internalKey": encoded(t.internal_key), "hasOddY": t.has_odd_y,
+                        "address": t.address}
+            case "Schnorr":
+                self.schnorr = self.signer.schnorr()
+                return {"xOnlyKey": encoded(self.schnorr.x_only_key)}
+            case "SchnorrSign":
+                return {"signature": encoded(call(self.schnorr.sign, base64.b64decode(a["data"])))}
             case "VerifyStatement":
                 from novakms.statement import verify
                 pins = {int(g): a["signers"][g] for g in a["signers"]} if "signers" in a else a["signer"]
@@ -117,6 +138,17 @@ class Keys:
             case "Sign":
                 made = call(kms.sign, r.name, r.input, version=r.version, is_digest=r.is_digest)
                 fields = {**vars(made), "type": TYPES.index(made.type)}
+            case "SignSchnorr":
+                fields = vars(call(kms.sign_schnorr, r.name, r.digest, **tweak(r)))
+            case "GetSchnorrKey":
+                fields = vars(call(kms.get_schnorr_key, r.name, network=NETWORKS[r.network], **tweak(r)))
+            case "ComputeMac" if r.version:
+                fields = {"mac": call(kms.compute_bare_mac, r.name, r.message, version=r.version)}
+            case "ComputeMac":
+                fields = {"mac": call(kms.compute_mac, r.name, r.message)}
+            case "VerifyMac":
+                call(kms.verify_mac, r.name, r.message, r.mac, version=r.version)
+                fields = {}
             case "GetPublicKey":
                 return public_key(call(kms.get_public_key, r.name, version=r.version))
             case "GetPublishedKey":

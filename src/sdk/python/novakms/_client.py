@@ -174,6 +174,11 @@ class Client(_Base):
     batch_rewrap = _blocking(_key_calls.batch_rewrap)
     sign = _blocking(_key_calls.sign)
     get_public_key = _blocking(_key_calls.get_public_key)
+    sign_schnorr = _blocking(_key_calls.sign_schnorr)
+    get_schnorr_key = _blocking(_key_calls.get_schnorr_key)
+    compute_mac = _blocking(_key_calls.compute_mac)
+    compute_bare_mac = _blocking(_key_calls.compute_bare_mac)
+    verify_mac = _blocking(_key_calls.verify_mac)
     get_published_key = _blocking(_key_calls.get_published_key)
     get_secret = _blocking(_key_calls.get_secret)
 
@@ -369,6 +374,11 @@ class AsyncClient(_Base):
     batch_rewrap = _awaiting(_key_calls.batch_rewrap)
     sign = _awaiting(_key_calls.sign)
     get_public_key = _awaiting(_key_calls.get_public_key)
+    sign_schnorr = _awaiting(_key_calls.sign_schnorr)
+    get_schnorr_key = _awaiting(_key_calls.get_schnorr_key)
+    compute_mac = _awaiting(_key_calls.compute_mac)
+    compute_bare_mac = _awaiting(_key_calls.compute_bare_mac)
+    verify_mac = _awaiting(_key_calls.verify_mac)
     get_published_key = _awaiting(_key_calls.get_published_key)
     get_secret = _awaiting(_key_calls.get_secret)
 

@@ -10,11 +10,13 @@ from typing import Any
 from . import _socket
 from ._calls import Call
 from ._conditions import version_of
-from ._errors import UNDECIDED, ConditionFailed, DeadlineExceeded, Error, ResourceExhausted, error_of
+from ._errors import (UNDECIDED, Code, ConditionFailed, DeadlineExceeded, Error, ResourceExhausted,
+                      error_of)
 from .v1.frame_pb2 import ErrorDetails, ErrorReason
 
 MESSAGE_BYTES_MAX = 4 << 20
 _REASONS = {number: name.removeprefix("ERROR_REASON_") for name, number in ErrorReason.items() if number}
+_AFTER_0_3 = {"SignSchnorr", "GetSchnorrKey", "ComputeMac", "VerifyMac"}
 
 Wait = tuple[int, bool, float]
 """(fd, writes, seconds): resume when fd can be read, with `writes` also when it can be written, or after
@@ -34,6 +36,9 @@ def too_large(size: int) -> Error:
 
 def refusal(call: Call[Any], code: int, message: str, details: ErrorDetails) -> Error:
     """The error for a status that the agent sent."""
+    if code == Code.UNIMPLEMENTED and call.method in _AFTER_0_3:
+        message = ("Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and "
+                   f"every node ({message})")
     error = error_of(code, message, compares_version=call.compares_version)
     error.reason = _REASONS.get(details.reason, "")
     error.retry_after = details.retry_after_ms / 1000

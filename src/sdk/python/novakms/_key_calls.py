@@ -9,9 +9,9 @@ from datetime import datetime, timezone
 from typing import Any, TypeVar, cast
 
 from ._calls import Call, Data, as_bytes, batch, item_failure, unsigned
-from ._errors import Error, InvalidArgument
-from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
-                    Signature)
+from ._errors import Code, Error, InvalidArgument, error_of
+from ._keys import (BitcoinNetwork, CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey,
+                    SchnorrKey, SchnorrSignature, Secret, SecretInfo, Signature)
 from ._users import OMITTED, UserId, user_key
 from .v1 import keys_pb2 as pb
 
@@ -19,11 +19,16 @@ T = TypeVar("T")
 Page = tuple[list[T], str]  # The str is where the next page starts, or empty after the last page.
 
 _TYPES = {"xaes-256-gcm": pb.KEY_TYPE_XAES_256_GCM, "secp256k1": pb.KEY_TYPE_SECP256K1,
-          "ed25519": pb.KEY_TYPE_ED25519, "p256": pb.KEY_TYPE_P256, "age": pb.KEY_TYPE_AGE}
+          "ed25519": pb.KEY_TYPE_ED25519, "p256": pb.KEY_TYPE_P256, "age": pb.KEY_TYPE_AGE,
+          "hmac-sha256": pb.KEY_TYPE_HMAC_SHA256}
+_NETWORKS = {"mainnet": pb.BITCOIN_NETWORK_MAINNET, "testnet": pb.BITCOIN_NETWORK_TESTNET,
+             "signet": pb.BITCOIN_NETWORK_SIGNET, "regtest": pb.BITCOIN_NETWORK_REGTEST}
 _TYPE_NAMES = {number: name for name, number in _TYPES.items()}
 _METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values()
             for method in service.methods}
 _PAGE_NAMES = 250
+_MAC_BYTES = 37
+_BARE_MAC_BYTES = 32
 
 
 class _KeyCall(Call[T]):
@@ -236,6 +241,86 @@ def get_public_key(name: str, *, version: int | None = None, user: UserId = OMIT
     """Returns the public key of `version`, or of the current version, with the cluster's statement."""
     request = pb.GetPublicKeyRequest(name=_name(name, user), version=_optional("version", version))
     return _KeyCall("GetPublicKey", request, _public_key, timeout)
+
+
+def _bytes32(what: str, value: bytes) -> bytes:
+    if not isinstance(value, (bytes, bytearray, memoryview)) or len(bytes(value)) != 32:
+        raise InvalidArgument(f"{what}: must be 32 bytes, not text")
+    return bytes(value)
+
+
+def _tweak(taproot: bool, script_root: bytes | None) -> dict[str, Any]:
+    """Empty bytes are rejected: on the wire they would select the output without scripts."""
+    if not isinstance(taproot, bool):
+        raise InvalidArgument("taproot: must be True or False")
+    return {"is_taproot": taproot,
+            "script_root": b"" if script_root is None else _bytes32("script_root", script_root)}
+
+
+def sign_schnorr(name: str, digest: bytes, *, taproot: bool = False, script_root: bytes | None = None,
+                 version: int | None = None, user: UserId = OMITTED,
+                 timeout: float | None = None) -> Call[SchnorrSignature]:
+    """Signs 32 bytes with a secp256k1 key, as in BIP 340. With `taproot`, signs with the output key of
+    BIP 341, which commits to `script_root` if there is one.
+
+    Prefer a signer's taproot() and schnorr(), which cannot mix up versions or tweaks."""
+    request = pb.SignSchnorrRequest(name=_name(name, user), version=_optional("version", version),
+                                    digest=_bytes32("digest", digest), **_tweak(taproot, script_root))
+    return _KeyCall("SignSchnorr", request,
+                    lambda r: SchnorrSignature(r.signature, r.version, r.public_key, r.x_only_key),
+                    timeout)
+
+
+def get_schnorr_key(name: str, *, taproot: bool = False, script_root: bytes | None = None,
+                    network: BitcoinNetwork = "mainnet", version: int | None = None,
+                    user: UserId = OMITTED, timeout: float | None = None) -> Call[SchnorrKey]:
+    """Returns the x-only key that verifies sign_schnorr, and with `taproot` the output's address."""
+    if network not in _NETWORKS:
+        raise InvalidArgument(f"network: must be one of {', '.join(_NETWORKS)}")
+    request = pb.GetSchnorrKeyRequest(name=_name(name, user), version=_optional("version", version),
+                                      network=_NETWORKS[network], **_tweak(taproot, script_root))
+    return _KeyCall("GetSchnorrKey", request,
+                    lambda r: SchnorrKey(r.version, r.public_key, r.x_only_key, r.has_odd_y, r.address),
+                    timeout)
+
+
+def _mac(name: str, message: Data, version: int, size: int, timeout: float | None) -> Call[bytes]:
+    def result(r: pb.ComputeMacResponse) -> bytes:
+        if len(r.mac) != _MAC_BYTES or version not in (0, r.version):
+            raise error_of(Code.INTERNAL, "the node's MAC has the wrong length or version")
+        return r.mac[-size:]
+
+    request = pb.ComputeMacRequest(name=name, version=version, message=as_bytes("message", message))
+    return _KeyCall("ComputeMac", request, result, timeout)
+
+
+def compute_mac(name: str, message: Data, *, user: UserId = OMITTED,
+                timeout: float | None = None) -> Call[bytes]:
+    """Authenticates up to 1 MiB with the current version of an hmac-sha256 key, or of one `user`'s key.
+    The 37 bytes name that version, so verify_mac accepts them after a rotation."""
+    return _mac(_name(name, user), message, 0, _MAC_BYTES, timeout)
+
+
+def compute_bare_mac(name: str, message: Data, *, version: int, user: UserId = OMITTED,
+                     timeout: float | None = None) -> Call[bytes]:
+    """Returns the 32 bytes of HMAC-SHA-256, for a format that has no room for more. They do not name
+    their `version`, so verify_mac needs it too."""
+    if not _optional("version", version):
+        raise InvalidArgument("version: a bare MAC needs a version of 1 or more")
+    return _mac(_name(name, user), message, version, _BARE_MAC_BYTES, timeout)
+
+
+def verify_mac(name: str, message: Data, mac: bytes, *, version: int | None = None,
+               user: UserId = OMITTED, timeout: float | None = None) -> Call[None]:
+    """Raises InvalidArgument if the MAC is not authentic. The code is FAILED_PRECONDITION if its version
+    is retired or disabled. Other errors are no verdict on the MAC.
+
+    A bare MAC needs `version`. For another MAC, it is the only version that is accepted."""
+    if not isinstance(mac, (bytes, bytearray, memoryview)):
+        raise InvalidArgument("mac: must be bytes; decode hex or base64 first")
+    request = pb.VerifyMacRequest(name=_name(name, user), version=_optional("version", version),
+                                  message=as_bytes("message", message), mac=bytes(mac))
+    return _KeyCall("VerifyMac", request, lambda _: None, timeout)
 
 
 def get_published_key(app_id: int, name: str, *, version: int | None = None,

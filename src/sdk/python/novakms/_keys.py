@@ -7,9 +7,10 @@ from datetime import datetime
 from typing import Literal
 
 from ._calls import Data, as_bytes
-from ._errors import InvalidArgument
+from ._errors import InvalidArgument, KeyChanged
 
-KeyType = Literal["xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"]
+KeyType = Literal["xaes-256-gcm", "secp256k1", "ed25519", "p256", "age", "hmac-sha256"]
+BitcoinNetwork = Literal["mainnet", "testnet", "signet", "regtest"]
 _HEADER = struct.Struct(">BII")  # Of a ciphertext: format, generation, version.
 _CIPHERTEXT_BYTES_MIN = 49
 
@@ -55,6 +56,27 @@ class Signature:
     version: int
     type: KeyType
     public_key: bytes
+
+
+@dataclass(frozen=True)
+class SchnorrSignature:
+    """The result of sign_schnorr. x_only_key verifies the 64 bytes; public_key is as PublicKey.raw."""
+    signature: bytes
+    version: int
+    public_key: bytes
+    x_only_key: bytes
+
+
+@dataclass(frozen=True)
+class SchnorrKey:
+    """The result of get_schnorr_key. public_key is as PublicKey.raw."""
+    version: int
+    public_key: bytes
+    x_only_key: bytes
+    """The 32 bytes that verify the signatures. With `taproot`, the output key."""
+    has_odd_y: bool
+    address: str
+    """Empty without `taproot`."""
 
 
 @dataclass(frozen=True)
@@ -104,6 +126,11 @@ class SecretInfo:
 class Secret(SecretInfo):
     """The result of get_secret."""
     value: bytes = field(repr=False)
+
+
+def key_changed(key: PublicKey) -> KeyChanged:
+    return KeyChanged(f'version {key.version} of the key "{key.name}" does not have the expected public '
+                      "key: check the app id, and that the cluster has its original master secret")
 
 
 def ciphertext_version(ciphertext: Data) -> int:

@@ -2,18 +2,16 @@
 """Signers: one version of a named key, whose public key is checked with every signature."""
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from typing import Any
 
 from . import _key_calls
 from ._calls import Call, Data, unsigned
-from ._errors import Code, KeyChanged, error_of
-from ._keys import PublicKey, Signature
+from ._errors import Code, error_of
+from ._keys import BitcoinNetwork, PublicKey, Signature, key_changed
+from ._schnorr import (AsyncSchnorrSigner, AsyncTaprootSigner, SchnorrSigner, TaprootSigner, tweaked,
+                       untweaked)
 
 _SIGNATURE_BYTES = {"secp256k1": 65, "ed25519": 64, "p256": 64}
-
-
-def _changed(key: PublicKey) -> KeyChanged:
-    return KeyChanged(f'version {key.version} of the key "{key.name}" does not have the expected public '
-                      "key: check the app id, and that the cluster has its original master secret")
 
 
 def check_can_sign(name: str, kind: str) -> None:
@@ -33,7 +31,7 @@ def pin(name: str, version: int, expected_public_key: bytes | None,
         key = call.result(response)
         check_can_sign(name, key.type)
         if expected and key.raw != expected:
-            raise _changed(key)
+            raise key_changed(key)
         return key
 
     return replace(call, result=result)
@@ -64,7 +62,7 @@ class _Base:
     def _checked(self, signed: Signature) -> bytes:
         key = self._key
         if (signed.public_key, signed.version, signed.type) != (key.raw, key.version, key.type):
-            raise _changed(key)
+            raise key_changed(key)
         if len(signed.signature) != _SIGNATURE_BYTES[key.type]:
             raise error_of(Code.INTERNAL, "the node's signature has the wrong length")
         return signed.signature
@@ -73,8 +71,7 @@ class _Base:
 class Signer(_Base):
     """The result of Client.signer. Thread-safe."""
 
-    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Signature],
-                 name: str = "") -> None:
+    def __init__(self, key: PublicKey, run: Callable[[Call[Any]], Any], name: str = "") -> None:
         super().__init__(key, name)
         self._run = run
 
@@ -82,11 +79,23 @@ class Signer(_Base):
         """As Client.sign. Raises KeyChanged if the node signed with another key than the pinned key."""
         return self._checked(self._run(self._call(data, is_digest, timeout)))
 
+    def taproot(self, network: BitcoinNetwork, *, script_root: bytes | None = None,
+                timeout: float | None = None) -> TaprootSigner:
+        """Returns the Taproot address of the pinned version, with the signer that spends from it.
+
+        `script_root` is the Merkle root of the output's scripts. Omit it if there are none (BIP 86)."""
+        pinned = self._run(tweaked(untweaked(self._name, self._key), network, script_root, timeout))
+        return TaprootSigner(pinned, self._run)
+
+    def schnorr(self) -> SchnorrSigner:
+        """Returns a BIP 340 signer of the untweaked key: for Nostr, or for a Taproot script path."""
+        return SchnorrSigner(untweaked(self._name, self._key), self._run)
+
 
 class AsyncSigner(_Base):
     """The result of AsyncClient.signer."""
 
-    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Awaitable[Signature]],
+    def __init__(self, key: PublicKey, run: Callable[[Call[Any]], Awaitable[Any]],
                  name: str = "") -> None:
         super().__init__(key, name)
         self._run = run
@@ -94,3 +103,13 @@ class AsyncSigner(_Base):
     async def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:
         """As Signer.sign."""
         return self._checked(await self._run(self._call(data, is_digest, timeout)))
+
+    async def taproot(self, network: BitcoinNetwork, *, script_root: bytes | None = None,
+                      timeout: float | None = None) -> AsyncTaprootSigner:
+        """As Signer.taproot."""
+        call = tweaked(untweaked(self._name, self._key), network, script_root, timeout)
+        return AsyncTaprootSigner(await self._run(call), self._run)
+
+    def schnorr(self) -> AsyncSchnorrSigner:
+        """As Signer.schnorr. It makes no call, so it needs no `await`."""
+        return AsyncSchnorrSigner(untweaked(self._name, self._key), self._run)

@@ -49,7 +49,7 @@ def _ethereum_class() -> type[Wallet]:
     return _EthereumWallet
 
 
-def wallet_of(key: PublicKey, run: Callable[[Call[Signature]], Signature], name: str) -> Wallet:
+def wallet_of(key: PublicKey, run: Callable[[Call[Any]], Any], name: str) -> Wallet:
     kind: type[Wallet] = _ethereum_class() if key.type == "secp256k1" else Wallet
     return kind(key, run, name)
 
@@ -98,5 +98,5 @@ class AsyncWallet(AsyncSigner):
             return attempt(suspend)
         except _Suspended as suspended:
             first = suspended.args[0]
-        signature = await self._run(first)
+        signature: Signature = await self._run(first)
         return attempt(resume)

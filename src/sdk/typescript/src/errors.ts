@@ -81,3 +81,9 @@ export class KeyChangedError extends KmsError {
     super("FAILED_PRECONDITION", message);
   }
 }
+
+export function keyChanged({ name, version }: { name: string; version: number }): KeyChangedError {
+  return new KeyChangedError(
+    `version ${version} of the key "${name}" does not have the expected public key: check the app id, and that the cluster has its original master secret`,
+  );
+}

@@ -23,21 +23,36 @@ export type {
   RotateKeyOptions,
   SignerOptions,
   UserOptions,
+  VerifyMacOptions,
   WalletOptions,
 } from "./key_client";
 export type {
+  BitcoinNetwork,
   CreatedKey,
   DataKey,
   Jwk,
   KeyInfo,
   KeyType,
   PublicKey,
+  SchnorrKey,
+  SchnorrSignature,
   Secret,
   SecretInfo,
   Signature,
 } from "./keys";
 export { ciphertextVersion } from "./keys";
 export type { Lock, LockOptions } from "./lock";
+export type {
+  NostrEvent,
+  NostrSigner,
+  NostrTemplate,
+  SchnorrKeyOptions,
+  SchnorrMethods,
+  SchnorrOptions,
+  SchnorrSigner,
+  TaprootOptions,
+  TaprootSigner,
+} from "./schnorr";
 export type { SignOptions, Signer, SignerSignOptions, Wallet } from "./signer";
 export type { UpdateOptions, Updater } from "./update";
 export type { UserId } from "./users";

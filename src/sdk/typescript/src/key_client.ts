@@ -18,6 +18,13 @@ import { type Jwks, jwks } from "./jwks";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
+import {
+  type SchnorrKeyOptions,
+  type SchnorrMethods,
+  type SchnorrOptions,
+  bytes32,
+  schnorrMethods,
+} from "./schnorr";
 import { type SignOptions, type Signer, type Wallet, pin } from "./signer";
 import { itemError } from "./status";
 import { type UserId, userKey } from "./users";
@@ -79,11 +86,18 @@ export interface PublicKeyOptions extends CallOptions {
   version?: number;
 }
 
+export interface VerifyMacOptions extends UserOptions {
+  /** Required for a bare MAC. For another MAC, the only version that is accepted. */
+  version?: number;
+}
+
 /** One plaintext of batchEncrypt, or one ciphertext of batchDecrypt or batchRewrap. */
 export type CipherItem = Data | { data: Data; associatedData?: Data };
 
 const METHOD = KeyService.method;
 const PAGE_NAMES = 250;
+const MAC_BYTES = 37;
+const BARE_MAC_BYTES = 32;
 
 /** An empty array is rejected: on the wire it would turn the check off. */
 function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | undefined {
@@ -94,6 +108,23 @@ function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | un
 function optionalGeneration({ generation }: { generation?: number }) {
   if (generation === undefined) return undefined;
   return { case: "generation" as const, value: uint32("generation", generation) };
+}
+
+/** An empty scriptRoot is rejected: on the wire it would select the output without scripts. */
+function tweakFields({ taproot, scriptRoot }: SchnorrOptions) {
+  return {
+    isTaproot: flag("taproot", taproot),
+    scriptRoot: scriptRoot === undefined ? undefined : bytes32("scriptRoot", scriptRoot),
+  };
+}
+
+/** For the calls that release 0.3.0 lacks. */
+function explainOldRelease(error: unknown): never {
+  if (!(error instanceof KmsError && error.code === "UNIMPLEMENTED")) throw error;
+  throw new KmsError(
+    "UNIMPLEMENTED",
+    `Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and every node (${error.message})`,
+  );
 }
 
 function cipherEntry(item: CipherItem) {
@@ -251,6 +282,99 @@ export class KeyClient {
     };
   }
 
+  /**
+   * Signs 32 bytes with a secp256k1 key, as in BIP 340. Prefer a signer's taproot(), schnorr() and
+   * nostr(), which cannot mix up versions or tweaks.
+   */
+  async signSchnorr(
+    name: string,
+    digest: Uint8Array,
+    options: SchnorrOptions & UserOptions = {},
+  ): Promise<keys.SchnorrSignature> {
+    checkOptions(options, "user", "version", "taproot", "scriptRoot");
+    const request = Object.assign(this.versionFields(name, options), tweakFields(options), {
+      digest: bytes32("digest", digest),
+    });
+    const signed = await this.channel
+      .call(METHOD.signSchnorr, request, options)
+      .catch(explainOldRelease);
+    return {
+      signature: own(signed.signature),
+      version: signed.version,
+      publicKey: own(signed.publicKey),
+      xOnlyKey: own(signed.xOnlyKey),
+    };
+  }
+
+  /** Returns the x-only key that verifies signSchnorr, and with `taproot` the output's address. */
+  async getSchnorrKey(
+    name: string,
+    options: SchnorrKeyOptions & UserOptions = {},
+  ): Promise<keys.SchnorrKey> {
+    checkOptions(options, "user", "version", "taproot", "scriptRoot", "network");
+    const { network = "mainnet" } = options;
+    const request = {
+      ...this.versionFields(name, options),
+      ...tweakFields(options),
+      network: choice("network", keys.NETWORKS, network),
+    };
+    const key = await this.channel
+      .call(METHOD.getSchnorrKey, request, options)
+      .catch(explainOldRelease);
+    const { version, hasOddY, address } = key;
+    return {
+      version,
+      publicKey: own(key.publicKey),
+      xOnlyKey: own(key.xOnlyKey),
+      hasOddY,
+      address,
+    };
+  }
+
+  /**
+   * Authenticates up to 1 MiB with the current version of an hmac-sha256 key. The 37 bytes name that
+   * version, so verifyMac accepts them after a rotation.
+   */
+  async computeMac(name: string, message: Data, options: UserOptions = {}): Promise<Bytes> {
+    checkOptions(options, "user");
+    return own(await this.mac(name, message, 0, options));
+  }
+
+  /**
+   * Returns the 32 bytes of HMAC-SHA-256, for a format that has no room for more. They do not name
+   * their version, so verifyMac needs it too.
+   */
+  async computeBareMac(
+    name: string,
+    message: Data,
+    version: number,
+    options: UserOptions = {},
+  ): Promise<Bytes> {
+    checkOptions(options, "user");
+    if (uint32("version", version) === 0)
+      refuse("version: a bare MAC needs a version of 1 or more");
+    return own((await this.mac(name, message, version, options)).subarray(-BARE_MAC_BYTES));
+  }
+
+  /**
+   * Throws INVALID_ARGUMENT if the MAC is not authentic, and FAILED_PRECONDITION if its version is
+   * retired or disabled. Other errors are no verdict on the MAC.
+   */
+  async verifyMac(
+    name: string,
+    message: Data,
+    mac: Uint8Array,
+    options: VerifyMacOptions = {},
+  ): Promise<void> {
+    checkOptions(options, "user", "version");
+    if (!isUint8Array(mac)) refuse("mac: must be a Uint8Array; decode hex or base64 first");
+    const request = Object.assign(this.versionFields(name, options), {
+      message: bytes("message", message),
+      mac,
+    });
+    await this.channel.call(METHOD.verifyMac, request, options).catch(explainOldRelease);
+  }
+
   /** Returns the signer of one user's key. It needs a client from connect(). */
   async wallet(name: string, user: UserId, options: WalletOptions = {}): Promise<Wallet> {
     checkOptions(options, "version", "expectedPublicKey");
@@ -269,13 +393,19 @@ export class KeyClient {
     name: string,
     version: number | undefined = this.hasApp ? 0 : undefined,
     options: SignerOptions = {},
-  ): Promise<Signer> {
+  ): Promise<Signer & SchnorrMethods> {
     checkOptions(options, "expectedPublicKey");
     const expected = expectedKey(options);
     const { timeoutMs, signal } = options;
     const wanted = { version: uint32("version", version), timeoutMs, signal };
     const key = await this.getPublicKey(name, wanted);
-    return pin(key, expected, (data, call) => this.sign(name, data, call));
+    return {
+      ...pin(key, expected, (data, call) => this.sign(name, data, call)),
+      ...schnorrMethods(key, {
+        getKey: (call) => this.getSchnorrKey(name, call),
+        sign: (digest, call) => this.signSchnorr(name, digest, call),
+      }),
+    };
   }
 
   /** Returns a public key of this application, with the cluster's statement. */
@@ -350,6 +480,20 @@ export class KeyClient {
   private versionFields(name: string, options: PublicKeyOptions & UserOptions) {
     const { version = 0 } = options;
     return { name: this.keyName(name, options), version: uint32("version", version) };
+  }
+
+  private async mac(name: string, message: Data, version: number, options: UserOptions) {
+    const request = {
+      name: this.keyName(name, options),
+      version,
+      message: bytes("message", message),
+    };
+    const made = await this.channel
+      .call(METHOD.computeMac, request, options)
+      .catch(explainOldRelease);
+    if (made.mac.length !== MAC_BYTES || (version !== 0 && made.version !== version))
+      throw new KmsError("INTERNAL", "the node's MAC has the wrong length or version");
+    return made.mac;
   }
 
   private async batchCipher(

@@ -11,10 +11,19 @@ export const KEY_TYPES = {
   ed25519: pb.KeyType.ED25519,
   p256: pb.KeyType.P256,
   age: pb.KeyType.AGE,
+  "hmac-sha256": pb.KeyType.HMAC_SHA256,
+};
+export const NETWORKS = {
+  mainnet: pb.BitcoinNetwork.MAINNET,
+  testnet: pb.BitcoinNetwork.TESTNET,
+  signet: pb.BitcoinNetwork.SIGNET,
+  regtest: pb.BitcoinNetwork.REGTEST,
 };
 const CIPHERTEXT_BYTES_MIN = 49;
 
-export type KeyType = "xaes-256-gcm" | "secp256k1" | "ed25519" | "p256" | "age";
+export type KeyType = "xaes-256-gcm" | "secp256k1" | "ed25519" | "p256" | "age" | "hmac-sha256";
+
+export type BitcoinNetwork = "mainnet" | "testnet" | "signet" | "regtest";
 
 export interface KeyInfo {
   name: string;
@@ -48,6 +57,28 @@ export interface Signature {
   type: KeyType;
   /** As PublicKey.raw. */
   publicKey: Bytes;
+}
+
+export interface SchnorrSignature {
+  /** 64 bytes. */
+  signature: Bytes;
+  /** The version that signed. */
+  version: number;
+  /** As PublicKey.raw. */
+  publicKey: Bytes;
+  /** The 32 bytes that verify the signature. */
+  xOnlyKey: Bytes;
+}
+
+export interface SchnorrKey {
+  version: number;
+  /** As PublicKey.raw. */
+  publicKey: Bytes;
+  /** The 32 bytes that verify the signatures. With `taproot`, the output key. */
+  xOnlyKey: Bytes;
+  hasOddY: boolean;
+  /** Empty without `taproot`. */
+  address: string;
 }
 
 export type Jwk = { crv: string; kty: string; x: string; y?: string };

@@ -2,9 +2,10 @@
 // Signers: one version of a named key, whose public key is checked with every signature.
 import type { CallOptions } from "./channel";
 import { type Bytes, type Data, own } from "./convert";
-import { KeyChangedError, KmsError } from "./errors";
+import { KmsError, keyChanged } from "./errors";
 import type { KeyType, PublicKey, Signature } from "./keys";
 import { checkOptions, refuse } from "./options";
+import type { SchnorrMethods } from "./schnorr";
 
 export interface SignerSignOptions extends CallOptions {
   /** For p256: the data is the message's SHA-256 digest. */
@@ -16,7 +17,7 @@ export interface SignOptions extends SignerSignOptions {
   version?: number;
 }
 
-/** The result of Client.signer. */
+/** One version of a signing key. Client.signer returns a Signer that also has SchnorrMethods. */
 export interface Signer {
   /** The pinned version and public key. */
   readonly publicKey: Readonly<PublicKey>;
@@ -27,7 +28,7 @@ export interface Signer {
 }
 
 /** The result of Client.wallet. Pass it to kmsAccount for viem, or to KmsSigner for ethers. */
-export interface Wallet extends Signer {
+export interface Wallet extends Signer, SchnorrMethods {
   /** The Ethereum address of a secp256k1 key, otherwise empty. */
   readonly address: string;
 }
@@ -54,14 +55,10 @@ export function pin(
   expected: Uint8Array | undefined,
   sign: (data: Data, options: SignOptions) => Promise<Signature>,
 ): Signer {
-  const { name, version, type } = key;
+  const { version, type } = key;
   const raw = own(key.raw);
-  const changed = () =>
-    new KeyChangedError(
-      `version ${version} of the key "${name}" does not have the expected public key: check the app id, and that the cluster has its original master secret`,
-    );
   const { signatureBytes } = schemeOf(key);
-  if (expected && !raw.equals(expected)) throw changed();
+  if (expected && !raw.equals(expected)) throw keyChanged(key);
   return {
     publicKey: Object.freeze(key),
     kid: `${version}`,
@@ -69,7 +66,7 @@ export function pin(
       checkOptions(options, "isDigest");
       const signed = await sign(data, { ...options, version });
       if (!raw.equals(signed.publicKey) || signed.version !== version || signed.type !== type)
-        throw changed();
+        throw keyChanged(key);
       if (signed.signature.length !== signatureBytes)
         throw new KmsError("INTERNAL", "the node's signature has the wrong length");
       return signed.signature;

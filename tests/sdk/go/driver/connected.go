@@ -76,8 +76,10 @@ func (c *connected) obey(ctx context.Context, o order) (_ object, err error) {
 		for _, bad := range []any{nil, "", true, 1.0, "\xff", []byte("42"), (*big.Int)(nil), new(string), struct{}{}} {
 			all = append(all, codeOf(c.kms.Wallet(ctx, "users", bad, nil)),
 				codeOf(c.kms.User(bad).Encrypt(ctx, "cards", nil, nil)),
-				codeOf(c.kms.User(bad).BatchEncrypt(ctx, "cards", []novakms.CipherItem{{}})))
+				codeOf(c.kms.User(bad).BatchEncrypt(ctx, "cards", []novakms.CipherItem{{}})),
+				codeOf(c.kms.User(bad).ComputeMAC(ctx, "hooks", nil)))
 		}
+		all = append(all, codeOf(c.kms.ComputeBareMAC(ctx, "hooks", nil, novakms.Newest)))
 		return object{"codes": all}, nil
 	}
 	return nil, nil
@@ -94,11 +96,17 @@ func forUser(ctx context.Context, user novakms.User, name string) object {
 	text, row := []byte("text"), &novakms.CipherOptions{AssociatedData: []byte("row")}
 	one := must(user.Encrypt(ctx, name, text, row))
 	many := []novakms.CipherItem{{Data: must(user.BatchEncrypt(ctx, name, []novakms.CipherItem{{Data: text}}))[0].Bytes}}
+	mac, bare := must(user.ComputeMAC(ctx, "sessions", text)), must(user.ComputeBareMAC(ctx, "sessions", text, 1))
+	check(user.VerifyMAC(ctx, "sessions", text, mac, nil))
+	check(user.VerifyMAC(ctx, "sessions", text, bare, &novakms.VerifyMACOptions{Version: 1}))
 	return object{
+		"macs": [][]byte{mac, bare},
 		"ciphertexts": [][]byte{must(user.Rewrap(ctx, name, one, row)), must(user.BatchRewrap(ctx, name, many))[0].Bytes,
 			must(user.GenerateDataKey(ctx, name, nil)).Ciphertext},
 		"plaintexts": [][]byte{must(user.Decrypt(ctx, name, one, &novakms.DecryptOptions{AssociatedData: row.AssociatedData})),
 			must(user.BatchDecrypt(ctx, name, many))[0].Bytes},
 		"publicKeys": [][]byte{must(user.Sign(ctx, "users", make([]byte, 32), nil)).PublicKey,
-			must(user.GetPublicKey(ctx, "users", 0)).Raw}}
+			must(user.GetPublicKey(ctx, "users", 0)).Raw,
+			must(user.SignSchnorr(ctx, "users", make([]byte, 32), nil)).PublicKey,
+			must(user.GetSchnorrKey(ctx, "users", nil)).PublicKey}}
 }

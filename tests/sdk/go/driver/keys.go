@@ -16,7 +16,7 @@ import (
 )
 
 var keyTypes = []novakms.KeyType{
-	"unknown", novakms.XAES256GCM, novakms.Secp256k1, novakms.Ed25519, novakms.P256, novakms.Age}
+	"unknown", novakms.XAES256GCM, novakms.Secp256k1, novakms.Ed25519, novakms.P256, novakms.Age, novakms.HMACSHA256}
 
 // arguments are the request of an order that is no method of the protocol.
 type arguments struct {
@@ -32,8 +32,9 @@ type arguments struct {
 
 // keys runs the orders for named keys and secrets.
 type keys struct {
-	kms    *novakms.Client
-	signer *novakms.Signer
+	kms     *novakms.Client
+	signer  *novakms.Signer
+	schnorr *novakms.SchnorrSigner
 }
 
 // obey returns nil if the order is not about named keys.
@@ -57,6 +58,8 @@ func (k *keys) obey(ctx context.Context, o order) (_ object, err error) {
 		}
 		signature, err := sign(ctx, a.Data)
 		return object{"signature": signature}, err
+	case "Taproot", "Schnorr", "SchnorrSign", "Spend":
+		return k.schnorrOrder(ctx, o)
 	case "VerifyStatement":
 		a := read()
 		return publicKey(statement.Verify([]byte(a.Statement),
@@ -127,7 +130,7 @@ func (k *keys) single(ctx context.Context, request proto.Message) (_ object, err
 		all, err := collect(k.kms.ListSecrets(ctx))
 		return response(&pb.ListSecretsResponse{Secrets: each(all, secretInfo)}), err
 	}
-	return nil, nil
+	return k.schnorrOrMAC(ctx, request)
 }
 
 func (k *keys) batch(ctx context.Context, o order) (object, error) {
