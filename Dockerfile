@@ -92,7 +92,7 @@ RUN cmake -S . -B build -G Ninja -DNOVA_STATIC=ON -DNOVA_TESTS=OFF -DNOVA_KMS_PR
 FROM scratch
 COPY --from=build /image/ /
 # The platform's runtime relays every connection, and has descriptors for about 500 of them. This limit applies
-# twice: to HTTP connections and to TLS sessions. See docs/operators/deployment.md, "Connections".
+# twice: to HTTP connections and to TLS sessions. See docs/operators/image.md, "Connections".
 ENV NODE_CONNECTIONS_MAX=192
 WORKDIR /
 EXPOSE 8000 8443

@@ -243,12 +243,13 @@ def test_a_custodian_has_one_short_page_with_the_commands_of_the_others() -> Non
 
 def test_deployment(reader: Reader) -> None:
     with reader.reading("deployment"):
+        keygen = reader.take("custodian")  # It needs a directory, which the devnet creates.
         reader.up(argparse.Namespace(
             build=str(BUILD), direct=True, nodes=1, wires=False, call_ms=0, start=True,
             set={**SETTINGS, "REGISTRY_CACHE_TTL_SECONDS": "60"},  # A stall is no outage.
             register_after=0, together=False, custodians=True, approval=True))
         reader.values.update(devnet_env.placeholders(reader))
-        reader.run(reader.take("custodian"))  # The key of the custodian who joins later.
+        reader.run(keygen)  # The key of the custodian who joins later.
         (reader.home / "key.txt").rename(reader.dir / "custodian-6.key")
         reader.check_list(FIRST_LIST)
         reader.await_new_nodes()

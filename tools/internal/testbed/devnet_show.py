@@ -44,7 +44,7 @@ def commands(net: Devnet) -> Steps:
     def call(*words: str) -> list[str]:
         return [cast, "call", state["kms_registry"], *words, *rpc]
 
-    steps: Steps = [("step 1, the deployment", [call("kmsAppId()"), call("OWNER()")])]
+    steps: Steps = [("step 2, the contracts", [call("kmsAppId()"), call("OWNER()")])]
     if net.nodes:
         steps.append(("step 5, the nodes", pages(net)))
     steps.append(("step 5, the registration",

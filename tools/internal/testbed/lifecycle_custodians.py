@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What custodians do: docs/operators/recovery.md, anchor.md and approval.md."""
+"""What custodians do: docs/operators/recovery.md, custodian.md and approval.md."""
 from __future__ import annotations
 
 import pathlib

@@ -22,7 +22,7 @@
 #define HELIOS_WARNING                                                                         \
     "warning: the platform locks Helios's two URLs when the app is created. Enter host names " \
     "that "                                                                                    \
-    "you control, or a failed provider cannot be replaced (docs/operators/deployment.md, step 3)."
+    "you control, or a failed provider cannot be replaced (docs/operators/deployment.md, step 1)."
 
 struct discovery {
     struct ctl_cluster_file file;

@@ -95,7 +95,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(UNCHECKED_RELEASE, "not-reported", UNCHECKED, "upgrade", "") \
     X(UNCHECKED_CUSTODY, "shares-and-backup", UNCHECKED, "backup", "") \
     X(UNCHECKED_CONTRACT, "contract", UNCHECKED, "deployment", "") \
-    X(UNCHECKED_CODE, "code", UNCHECKED, "anchor", "") \
+    X(UNCHECKED_CODE, "code", UNCHECKED, "custodian", "") \
     X(UNCHECKED_PEOPLE, "checklist", UNCHECKED, "deployment", "") \
     X(ENROLL, "enroll", PROCEDURE, "upgrade", "") \
     X(DEPLOY, "deploy", PROCEDURE, "upgrade", "") \
