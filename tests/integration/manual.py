@@ -17,8 +17,10 @@ from harness import ROOT, Node
 from sdk_drivers import blocks, ctl, running, shell
 
 TUTORIAL = "docs/developers/tutorial.md"
-COOKBOOK = "docs/developers/cookbook.md"
-ENTER, DECLARE, INSTALL, START, REQUEST, *COPY_PACKAGES, PIN, CHECK = blocks(TUTORIAL, "sh")
+TESTING = "docs/developers/tutorial.md#test-your-application"
+COOKBOOK = "docs/developers/store.md"
+ENTER, DECLARE, INSTALL, START, REQUEST, *COPY_PACKAGES, PIN, CHECK = (
+    block for block in blocks(TUTORIAL, "sh") if block not in blocks(TESTING, "sh"))
 
 
 class Reader:
@@ -67,7 +69,7 @@ class Reader:
         return self.run(START.strip().replace("app.py", shlex.join(["recipes.py", *arguments])))
 
     def run_test_recipe(self, options: str = "") -> None:
-        (self.dir / "test_app.py").write_text(blocks("docs/developers/testing.md", "python")[0])
+        (self.dir / "test_app.py").write_text(blocks(TESTING, "python")[0])
         command = f"env/bin/python -m pytest -q -p no:cacheprovider {options} test_app.py"
         assert "1 passed" in self.run(command)
 

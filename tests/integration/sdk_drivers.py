@@ -53,9 +53,20 @@ def shell(script: str, cwd: Path, **env: Any) -> str:
     return done.stdout
 
 
+def page_text(page: str) -> str:
+    """A page, or for PATH#ANCHOR one of its second-level sections."""
+    path, _, anchor = page.partition("#")
+    text = (ROOT / path).read_text()
+    if not anchor:
+        return text
+    section, = (part for part in text.split("\n## ")[1:]
+                if re.sub(r"[^\w -]", "", part.split("\n")[0]).lower().replace(" ", "-") == anchor)
+    return section
+
+
 def blocks(page: str, language: str) -> list[str]:
-    """A page's fenced examples in one language."""
-    return re.findall(r"^```%s\n(.*?)^```" % language, (ROOT / page).read_text(), re.M | re.S)
+    """The fenced examples of a page or section in one language."""
+    return re.findall(r"^```%s\n(.*?)^```" % language, page_text(page), re.M | re.S)
 
 
 def ctl(node: harness.Node, *words: Any, stdin: bytes = b"") -> Any:

@@ -49,7 +49,7 @@ def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path
 
 @pytest.mark.parametrize("runner", ["vitest@2.1.9", "jest@29.7.0"])
 def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner: str) -> None:
-    source = blocks("docs/developers/testing.md", "ts")[0]
+    source = blocks(manual.TESTING, "ts")[0]
     sdk_app.write_file(tmp_path)
     if runner.startswith("vitest"):
         (tmp_path / "app.test.mjs").write_text(source.replace("node:test", "vitest"))
@@ -87,7 +87,7 @@ def test_an_extra_installs_what_its_module_needs(packages: Path, tmp_path: Path,
 
 def test_the_go_ethereum_adapter_is_installed_as_the_readme_says(packages: Path, tmp_path: Path) -> None:
     page = "src/sdk/go/README.md"
-    (tmp_path / "main.go").write_text(blocks("docs/developers/cookbook-keys.md", "go")[0])
+    (tmp_path / "main.go").write_text(blocks("docs/developers/named-keys.md#recipes", "go")[0])
     for_go_1_19, = re.findall(r"With Go 1.19, .* `(.*)`", (ROOT / page).read_text())
     shell("\n".join(["go mod init app", for_go_1_19, blocks(page, "sh")[-1], "go vet ."]), tmp_path,
           PACKAGES=packages)

@@ -44,7 +44,8 @@ def tool(line: str, stdin: bytes = b"") -> bytes:
 
 def test_the_guides_commands(make_node: Any, tmp_path: pathlib.Path) -> None:
     (tmp_path / "kms").symlink_to(make_node().dir)
-    pages = "docs/developers/named-keys.md", "docs/reference/manual-keys.md"
+    pages = ("docs/developers/named-keys.md#prove-that-a-public-key-is-the-applications",
+             "docs/reference/manual-keys.md")
     script = "".join(block for page in pages for block in blocks(page, "sh")) + "novakmsctl key list"
     wallet = shell("""export NOVAKMS_DEV_DIR=./kms
                       novakmsctl key create wallet --type secp256k1 --public >&2

@@ -88,7 +88,7 @@ def test_a_failed_condition_has_the_version(connect: Connect, app: Wallet, kms: 
 def test_the_manuals_conditional_writes(node: Node, tmp_path: pathlib.Path) -> None:
     """With grpcurl, which knows the messages only from reflection."""
     (tmp_path / "kms").symlink_to(node.dir)
-    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
+    certificates, grpcurl = blocks("docs/developers/grpc.md#calling-a-node", "sh")
     example, _ = blocks("docs/developers/grpc.md", "bash")
     create = example.splitlines()[0]
     script = f"{certificates}{grpcurl.splitlines()[0]}\n{example}{create}\n! {create} 2>&1"
@@ -99,7 +99,7 @@ def test_the_manuals_conditional_writes(node: Node, tmp_path: pathlib.Path) -> N
 
 def test_the_manuals_named_keys(node: Node, tmp_path: pathlib.Path) -> None:
     (tmp_path / "kms").symlink_to(node.dir)
-    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
+    certificates, grpcurl = blocks("docs/developers/grpc.md#calling-a-node", "sh")
     _, example = blocks("docs/developers/grpc.md", "bash")
     printed = shell(f"{certificates}{grpcurl.splitlines()[0]}\n{example}", tmp_path)
     signing, published = re.findall(r'"public_?[kK]ey": "(.+)"', printed)

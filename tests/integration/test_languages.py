@@ -37,7 +37,7 @@ import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
 from pause import paused
-from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, running, shell
+from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, page_text, running, shell
 
 SDKS = ["python", "asyncio", "typescript", "go"]
 STOCK = ["grpcio", "grpc-js", "grpc-go"]
@@ -536,7 +536,7 @@ def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) ->
     assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
 
 
-COOKBOOK = "docs/developers/cookbook-keys.md"
+COOKBOOK = "docs/developers/named-keys.md#recipes"
 
 
 def run_with_file(shop: Workshop, node: Node, folder: Path, language: str, source: str,
@@ -553,7 +553,7 @@ def test_the_cookbook_of_named_keys(shop: Workshop, make_node: Any, tmp_path: Pa
     wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "wallet", 2, 1))
     chain.fund(wallet)
     (_, install), (_, declare), (_, start), *rest = re.findall(
-        r"^```(\w+)\n(.*?)^```", (ROOT / COOKBOOK).read_text(), re.M | re.S)
+        r"^```(\w+)\n(.*?)^```", page_text(COOKBOOK), re.M | re.S)
     pins = (ROOT / "tests/sdk/python/ecosystems.txt").read_text().lower()
     assert all(f"\n{package}==" in pins for package in install.split()[2:])
     shell(declare, tmp_path)
@@ -574,7 +574,7 @@ def test_the_cookbook_of_named_keys(shop: Workshop, make_node: Any, tmp_path: Pa
 
 
 def test_a_wallet_for_each_user(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
-    page, node = "docs/developers/child-keys.md", make_node()
+    page, node = "docs/developers/named-keys.md#a-wallet-for-each-user", make_node()
     wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "users#42", 2, 1))
     (declare, verify), (python,), (js,) = (blocks(page, name) for name in ("sh", "python", "js"))
     shell("novakmsctl app init --new\n" + declare, tmp_path)
@@ -650,7 +650,7 @@ assert move_key("later") == 1
 
 
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
-    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
+    certificates, grpcurl = blocks("docs/developers/grpc.md#calling-a-node", "sh")
     address = shell(certificates + 'echo "$NODE"', shop.dir).split()[-1]
     assert address == "%s:%d" % node.rpc
     printed = shell(grpcurl, shop.dir, NODE=address)

@@ -79,7 +79,7 @@ def test_the_image_starts_before_registration(reader: manual.Reader,
 
 def test_the_rust_page_shows_the_tested_program() -> None:
     source = (ROOT / "tools/stress/rust-example/src/main.rs").read_text()
-    assert blocks("docs/developers/rust.md", "rust") == [source.split("\n", 1)[1]]
+    assert blocks("docs/developers/grpc.md#rust", "rust") == [source.split("\n", 1)[1]]
 
 
 def test_the_cookbook(reader: manual.Reader) -> None:

@@ -21,6 +21,7 @@ from agent_process import Agent
 from chain import B32, ETHER, KMS_APP, MEASUREMENT, SAMPLE_APP, ZERO_ADDRESS, Chain, Cluster, calldata
 from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE,
                      CallError, Conn, Node, Wallet, eventually, fails)
+from sdk_drivers import blocks
 from test_backup import FrayedWire, port_of
 
 DONE, OTHER, USAGE, MISSING, PERMISSION, NOT_SERVED, CONDITION, UNKNOWN = range(8)
@@ -160,8 +161,7 @@ def test_wrong_input_stores_nothing_and_shows_no_value(owned: App) -> None:
 
 
 def test_an_env_file_needs_one_signature(owned: App) -> None:
-    example, = re.findall(r"```sh\n(.*?)```", (harness.ROOT / "docs/developers/secrets.md").read_text(),
-                          re.S)
+    example, = blocks("docs/developers/secrets.md#store-a-secret", "sh")
     more = "".join(f"NAME_{i:026}=value {i}\n" for i in range(252))
     path = owned.dir / ".env"
     path.write_bytes(("\ufeff" + example + more).replace("\n", "\r\n").encode())

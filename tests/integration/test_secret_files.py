@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the module and the script of docs/developers/secret-files.md."""
+"""Runs the module and the script of docs/developers/secrets.md."""
 import contextlib
 import json
 import os
@@ -18,7 +18,7 @@ from harness import ROOT, Node, Wallet
 from sdk_drivers import DRIVERS, PYTHON, SDK, Driver, agent, blocks, ctl, running, shell
 from test_agent import Tap
 
-PAGE = "docs/developers/secret-files.md"
+PAGE = "docs/developers/secrets.md#secrets-without-the-owners-key"
 (MODULE,), (SCRIPT,) = blocks(PAGE, "python"), blocks(PAGE, "sh")
 NOT_SIGNED = "Refused: the developer has not signed this file for this app and cluster"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application around the module of docs/developers/secret-files.md. Each line of JSON gets one:
+"""An application around the module of docs/developers/secrets.md. Each line of JSON gets one:
 
     {"source": PYTHON, "socket": PATH}   starts the module afresh; responds with the statement
     {"file": BASE64, "pauses": BOOL}     responds with the serial number or the error
