@@ -28,7 +28,7 @@ enum service_outcome service_seek_proof(struct service_worker *worker, struct se
         }
     }
     if (!call->is_unproven) {
-        call->awaits_absence = true;
+        call->awaited = SERVICE_AWAITS_ABSENCE;
         return SERVICE_WAITS;
     }
     const struct replica_absence absence = prove(worker, call);

@@ -65,14 +65,19 @@ struct service_caller {
 enum service_outcome {
     SERVICE_ANSWERED, /* The response is filled; its parts are in the arena. */
     SERVICE_FAILED,   /* why is set. */
-    /* Call the method again:
-     * - if service_agreement_is_open, after service_agreement_collect;
-     * - with awaits_turn, when it is the app's turn;
-     * - with pause_until_ms, at that time, or once the responding members have pause_stamp;
-     * - with awaits_absence, when replica_prove_absence succeeds, or with is_unproven set;
-     * - with awaits_acks, when service_is_durable holds, or with is_over set;
-     * - otherwise when this node has the writes in `shown`, or with may_miss set. */
-    SERVICE_WAITS,
+    SERVICE_WAITS,    /* Call the method again when the wait for `awaited` has ended. */
+};
+
+/* What a call waits for. */
+enum service_awaited {
+    SERVICE_AWAITS_SHOWN,   /* This node has the writes in `shown`. A timeout sets may_miss. */
+    SERVICE_AWAITS_ABSENCE, /* replica_prove_absence succeeds. A timeout sets is_unproven. */
+    SERVICE_AWAITS_ACKS,    /* service_is_durable holds. A timeout sets is_over. */
+    SERVICE_AWAITS_PAUSE,   /* pause_until_ms comes, or the responding members have pause_stamp. */
+    SERVICE_AWAITS_TURN,    /* It is the app's turn. */
+    /* The open operation in `agreements` is decided. Handlers do not set this value: dispatch does, if
+     * service_agreement_is_open. */
+    SERVICE_AWAITS_AGREEMENT,
 };
 
 struct service_agreement;   /* dispatch/agreement.h */
@@ -91,14 +96,12 @@ struct service_call {
     bool is_unauthenticated; /* Anybody may have sent the call. */
     /* Out. */
     struct status why;
-    struct store_stamp stamp;   /* Of the delete that NOT_FOUND read, or none. */
-    struct store_stamp version; /* Of the value that made a condition fail, or none. */
-    struct service_shown shown; /* The caller's timestamps, which SERVICE_WAITS waits for. */
-    bool is_write;              /* The call writes after the wait. */
-    bool awaits_absence;        /* The call waits for the proof of absence. */
-    bool awaits_acks;           /* The call waits for acknowledgements of its writes. */
-    bool awaits_turn;
-    uint64_t pause_until_ms;        /* Monotonic. 0: the call does not pause. */
+    struct store_stamp stamp;       /* Of the delete that NOT_FOUND read, or none. */
+    struct store_stamp version;     /* Of the value that made a condition fail, or none. */
+    struct service_shown shown;     /* The caller's timestamps, which SERVICE_WAITS waits for. */
+    bool is_write;                  /* The call writes after the wait. */
+    enum service_awaited awaited;   /* With SERVICE_WAITS. */
+    uint64_t pause_until_ms;        /* Monotonic. */
     struct store_stamp pause_stamp; /* None: the pause does not end early. */
     /* In and out: the moment since which members must have been pulled. 0: none was asked. */
     uint64_t absence_moment;

@@ -109,6 +109,7 @@ static enum service_outcome await_interval(const struct service_worker *worker,
     struct service_record_call *state = call->records;
     if (state->ask_at_ms == 0 && has_members(worker->shared)) {
         state->ask_at_ms = now_ms + PROOF_INTERVAL_MS - now_ms % PROOF_INTERVAL_MS;
+        call->awaited = SERVICE_AWAITS_PAUSE;
         call->pause_until_ms = state->ask_at_ms;
         return SERVICE_WAITS;
     }
@@ -138,7 +139,7 @@ static enum service_outcome confirm(struct service_worker *worker, struct servic
         return SERVICE_ANSWERED;
     }
     if (!call->is_unproven) {
-        call->awaits_absence = true;
+        call->awaited = SERVICE_AWAITS_ABSENCE;
         return SERVICE_WAITS;
     }
     status_set(&call->why, STATUS_UNAVAILABLE,
@@ -311,6 +312,7 @@ static enum service_outcome fail_contended(struct service_call *call, const char
 
 static enum service_outcome retry_later(struct service_call *call, struct progress *at) {
     at->retry_at_ms = clock_mono_ms() + RETRY_MS;
+    call->awaited = SERVICE_AWAITS_PAUSE;
     call->pause_until_ms = at->retry_at_ms;
     return SERVICE_WAITS;
 }
@@ -473,6 +475,7 @@ static enum service_outcome spread(const struct service_worker *worker, struct s
     if (state->spread_until_ms == 0) {
         state->spread_until_ms = clock_mono_ms() + SPREAD_MS;
     }
+    call->awaited = SERVICE_AWAITS_PAUSE;
     call->pause_until_ms = state->spread_until_ms;
     call->pause_stamp = at->stamp;
     return SERVICE_WAITS;

@@ -26,8 +26,6 @@ struct service_kms {
     struct service_turns turns;
 };
 
-enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS, AWAITS_PAUSE };
-
 /* One call. On the stack; copied into the call's arena if it must wait. */
 struct run {
     union { /* First. */
@@ -35,64 +33,44 @@ struct run {
         struct service_turn turn;
     };
     struct service_kms *kms;
-    struct rpc_call *call;
+    struct rpc_call *rpc;
     const struct method_row *row;
     const ProtobufCMessageDescriptor *response;
     const void *in;
     ProtobufCClosure closure;
     const struct service_caller *caller; /* NULL: the connection's. */
-    bool is_unauthenticated;
-    bool may_miss;
-    bool is_over;
-    bool is_unproven;
-    enum awaited awaited;
-    uint64_t absence_moment;
-    uint64_t app_id; /* When it began to wait. */
-    bool is_write;
-    struct service_shown shown;
-    struct service_written written;
-    struct service_agreement *agreements;
-    struct store_stamp pause_stamp;
-    struct service_record_call *records;
-    void *state;
+    uint64_t app_id;                     /* When it began to wait. */
+    struct service_call call;
 };
 
-static bool park(struct run *run, const struct service_call *call);
-static void queue(struct run *run, struct service_call *call);
+static bool park(struct run *run);
+static void queue(struct run *run);
 
-static void fill_call(const struct run *run, struct service_call *call) {
+/* Renews the inputs that can change during a wait, and clears the outputs of the method's last run. */
+static void prepare_call(struct run *run) {
     const struct service_clock *clock = run->kms->worker.shared->clock;
-    call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->call);
-    call->arena = rpc_call_arena(run->call);
-    call->method = run->row->name;
+    struct service_call *call = &run->call;
+    call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->rpc);
     call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
-    call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
-    call->answer_bytes_max = rpc_call_answer_bytes_max(run->call);
-    call->may_miss = run->may_miss;
-    call->is_over = run->is_over;
-    call->is_unproven = run->is_unproven;
-    call->absence_moment = run->absence_moment;
-    call->awaits_absence = false;
-    call->awaits_acks = false;
-    call->awaits_turn = false;
-    call->pause_until_ms = 0;
-    call->pause_stamp = STORE_STAMP_NONE;
-    call->is_unauthenticated = run->is_unauthenticated;
-    call->records = run->records;
-    call->state = run->state;
-    call->written = run->written;
-    call->agreements = run->agreements;
+    call->deadline_at_ms = rpc_call_deadline_at_ms(run->rpc);
+    call->answer_bytes_max = rpc_call_answer_bytes_max(run->rpc);
     call->stamp = STORE_STAMP_NONE;
     call->version = STORE_STAMP_NONE;
     call->shown = (struct service_shown){ 0 };
     call->is_write = false;
+    call->awaited = SERVICE_AWAITS_SHOWN;
+    call->pause_stamp = STORE_STAMP_NONE;
+}
+
+static bool may_have_written(const struct run *run) {
+    return run->call.written.count > 0 || run->call.written.may_be_written;
 }
 
 /* Logs the errors that only the node's operator can fix. */
-static void log_fault(const struct run *run, const struct service_call *call) {
+static void log_fault(const struct service_call *call) {
     if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
         LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
-                    run->row->name, call->caller->app_id, status_name(call->why.code),
+                    call->method, call->caller->app_id, status_name(call->why.code),
                     call->why.text);
     }
 }
@@ -113,8 +91,9 @@ static struct rpc_error_details details_of(const struct service_call *call,
     return details;
 }
 
-static void fail(const struct run *run, struct service_call *call) {
-    log_fault(run, call);
+static void fail(struct run *run) {
+    struct service_call *call = &run->call;
+    log_fault(call);
     if (run->row->audit == METHOD_LOGS_STORE_CALL) {
         service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
     } else if (run->row->audit == METHOD_LOGS_FAILURES) {
@@ -122,75 +101,77 @@ static void fail(const struct run *run, struct service_call *call) {
     }
     service_record_audit_unsettled(run->kms->worker.shared, call->records, &call->written);
     bool is_written = call->written.count > 0;
-    if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
+    if (may_have_written(run) && call->why.code == STATUS_UNAVAILABLE) {
         call->why.code = STATUS_UNKNOWN; /* UNAVAILABLE would promise that nothing was written. */
     }
     const struct rpc_error_details details =
         details_of(call, is_written ? &call->written.stamp : &call->stamp);
-    rpc_call_fail(run->call, &call->why, &details);
+    rpc_call_fail(run->rpc, &call->why, &details);
 }
 
 /* Marks the call as executed, before the transport can end it on its own. */
-static void say_executed(const struct run *run, const struct service_call *call) {
-    const struct rpc_error_details details = details_of(call, &call->written.stamp);
-    rpc_call_set_executed(run->call, &details);
+static void say_executed(const struct run *run) {
+    const struct rpc_error_details details = details_of(&run->call, &run->call.written.stamp);
+    rpc_call_set_executed(run->rpc, &details);
 }
 
-static void answer(const struct run *run, const struct service_call *call,
-                   const ProtobufCMessage *out) {
-    if (call->written.count > 0 || call->written.may_be_written) {
-        say_executed(run, call);
+static void answer(const struct run *run, const ProtobufCMessage *out) {
+    if (may_have_written(run)) {
+        say_executed(run);
     }
     if (run->row->audit == METHOD_LOGS_STORE_CALL) {
-        service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
+        service_audit_use(&run->kms->worker, &run->call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
     }
-    run->closure(out, run->call);
+    run->closure(out, run->rpc);
 }
 
 /* Calls the method, and completes or parks the call. A call that cannot be parked continues at once. */
 static void run_method(struct run *run) {
     struct service_kms *kms = run->kms; /* A parked run is wiped when its call ends. */
-    struct service_call call;
     UNFILLED union {
         ProtobufCMessage base;
         uint8_t bytes[SERVICE_RESPONSE_BYTES_MAX];
     } out;
     enum service_outcome outcome = SERVICE_WAITS;
+    bool awaits_turn = false;
     do {
         run->response->message_init(&out.base);
-        fill_call(run, &call);
-        outcome = run->row->run(&kms->worker, &call, run->in, &out);
-    } while (outcome == SERVICE_WAITS && !call.awaits_turn && !park(run, &call));
+        prepare_call(run);
+        outcome = run->row->run(&kms->worker, &run->call, run->in, &out);
+        awaits_turn = run->call.awaited == SERVICE_AWAITS_TURN;
+    } while (outcome == SERVICE_WAITS && !awaits_turn && !park(run));
     if (outcome == SERVICE_ANSWERED) {
-        answer(run, &call, &out.base);
+        answer(run, &out.base);
     } else if (outcome == SERVICE_FAILED) {
-        fail(run, &call);
-    } else if (call.awaits_turn) {
-        queue(run, &call);
+        fail(run);
+    } else if (awaits_turn) {
+        queue(run);
     }
     service_turns_end(&kms->turns);
 }
 
 void service_kms_run(struct service_kms *kms, const struct service_request *request) {
     struct run run = { .kms = kms,
-                       .call = request->call,
+                       .rpc = request->call,
                        .row = request->row,
                        .in = request->in,
                        .response = request->response,
                        .closure = request->closure,
-                       .state = request->state };
+                       .call = { .arena = rpc_call_arena(request->call),
+                                 .method = request->row->name,
+                                 .state = request->state } };
     if (request->caller != NULL) {
         static const struct status no_memory = {
             .code = STATUS_UNAVAILABLE, .text = "the node is out of memory for this call; try again"
         };
-        struct service_caller *caller = arena_take(rpc_call_arena(run.call), sizeof(*caller));
+        struct service_caller *caller = arena_take(run.call.arena, sizeof(*caller));
         if (caller == NULL) {
-            rpc_call_fail(run.call, &no_memory, NULL);
+            rpc_call_fail(run.rpc, &no_memory, NULL);
             return;
         }
         *caller = *request->caller;
         run.caller = caller;
-        run.is_unauthenticated =
+        run.call.is_unauthenticated =
             !method_is_signed(run.row) || run.row->caller == METHOD_BY_REGISTRY_OWNER_IF_CLAIMED;
     }
     run_method(&run);
@@ -203,33 +184,34 @@ static const struct run *run_of(const struct service_wait *wait) {
 }
 
 static bool knows_shown(const struct service_wait *wait, const struct store *store) {
-    return service_shown_is_known(&run_of(wait)->shown, store);
+    return service_shown_is_known(&run_of(wait)->call.shown, store);
 }
 
 static bool is_proven(const struct service_wait *wait, const struct store *store) {
     const struct run *run = run_of(wait);
     struct replica_absence absence;
     (void)store;
-    replica_prove_absence(run->kms->worker.shared->replica, run->absence_moment, &absence);
+    replica_prove_absence(run->kms->worker.shared->replica, run->call.absence_moment, &absence);
     return absence.is_proven;
 }
 
 static bool is_agreed(const struct service_wait *wait, const struct store *store) {
     (void)store;
-    return consensus_result(run_of(wait)->agreements->op) != NULL;
+    return consensus_result(run_of(wait)->call.agreements->op) != NULL;
 }
 
 static bool has_acks(const struct service_wait *wait, const struct store *store) {
     const struct run *run = run_of(wait);
     uint32_t ack_count = 0;
-    return service_is_durable(run->kms->worker.shared->replica, store, &run->written, &ack_count);
+    return service_is_durable(run->kms->worker.shared->replica, store, &run->call.written,
+                              &ack_count);
 }
 
 static bool is_spread(const struct service_wait *wait, const struct store *store) {
     const struct run *run = run_of(wait);
     (void)store;
-    return !store_stamp_is_none(&run->pause_stamp) &&
-           replica_living_have(run->kms->worker.shared->replica, &run->pause_stamp);
+    return !store_stamp_is_none(&run->call.pause_stamp) &&
+           replica_living_have(run->kms->worker.shared->replica, &run->call.pause_stamp);
 }
 
 /* Rechecks a call that waited before it had any effect. The caller is authorized against the
@@ -239,23 +221,23 @@ static bool is_spread(const struct service_wait *wait, const struct store *store
 static bool may_go_on(const struct run *run) {
     const struct service_readiness *readiness = run->kms->worker.shared->readiness;
     if (run->caller != NULL && !service_readiness_allows(readiness)) {
-        rpc_call_fail(run->call, &service_not_serving, NULL);
+        rpc_call_fail(run->rpc, &service_not_serving, NULL);
         return false;
     }
-    if (run->caller == NULL && !rpc_call_recheck(run->call)) {
+    if (run->caller == NULL && !rpc_call_recheck(run->rpc)) {
         return false;
     }
     const struct service_caller *caller =
-        run->caller != NULL ? run->caller : rpc_call_context(run->call);
+        run->caller != NULL ? run->caller : rpc_call_context(run->rpc);
     struct status why;
     if (caller->app_id != run->app_id) {
         status_set(&why, STATUS_ABORTED, "the wallet's app changed during the call; try again");
-    } else if (run->is_write && !service_readiness_admits(readiness)) {
+    } else if (run->call.is_write && !service_readiness_admits(readiness)) {
         status_set(&why, STATUS_UNAVAILABLE, "the node is stopping");
     } else {
         return true;
     }
-    rpc_call_fail(run->call, &why, NULL);
+    rpc_call_fail(run->rpc, &why, NULL);
     return false;
 }
 
@@ -265,15 +247,11 @@ static void ask_members(const struct service_kms *kms) {
     }
 }
 
-static bool may_have_written(const struct run *run) {
-    return run->written.count > 0 || run->written.may_be_written;
-}
-
 static void end_agreement(struct run *run, bool is_due) {
-    service_agreement_collect(run->kms->worker.shared, rpc_call_arena(run->call), run->agreements,
-                              &run->written);
+    service_agreement_collect(run->kms->worker.shared, run->call.arena, run->call.agreements,
+                              &run->call.written);
     if (!may_have_written(run)) {
-        rpc_call_clear_executed(run->call);
+        rpc_call_clear_executed(run->rpc);
     }
     if (!is_due) {
         ask_members(run->kms); /* Other operations may have waited for this one. */
@@ -281,20 +259,21 @@ static void end_agreement(struct run *run, bool is_due) {
 }
 
 static void end_wait(struct run *run, bool is_due) {
-    switch (run->awaited) {
-    case AWAITS_SHOWN:
-        run->may_miss = !is_due;
+    switch (run->call.awaited) {
+    case SERVICE_AWAITS_SHOWN:
+        run->call.may_miss = !is_due;
         break;
-    case AWAITS_ABSENCE:
-        run->is_unproven = !is_due;
+    case SERVICE_AWAITS_ABSENCE:
+        run->call.is_unproven = !is_due;
         break;
-    case AWAITS_AGREEMENT:
+    case SERVICE_AWAITS_AGREEMENT:
         end_agreement(run, is_due);
         break;
-    case AWAITS_ACKS:
-        run->is_over = true;
+    case SERVICE_AWAITS_ACKS:
+        run->call.is_over = true;
         break;
-    case AWAITS_PAUSE:
+    case SERVICE_AWAITS_PAUSE:
+    case SERVICE_AWAITS_TURN:
         break;
     }
 }
@@ -309,9 +288,10 @@ static void go_on_cb(void *ctx) {
 static void resume_cb(struct service_wait *wait, bool is_due) {
     struct run *run = (struct run *)(void *)wait;
     end_wait(run, is_due);
-    if (run->awaited == AWAITS_ACKS) {
+    if (run->call.awaited == SERVICE_AWAITS_ACKS) {
         service_durability_count(run->kms->worker.shared->durability_stats,
-                                 uv_now(run->kms->cfg.worker.loop) - run->written.at_ms, is_due);
+                                 uv_now(run->kms->cfg.worker.loop) - run->call.written.at_ms,
+                                 is_due);
     }
     go_on_cb(run);
 }
@@ -319,11 +299,11 @@ static void resume_cb(struct service_wait *wait, bool is_due) {
 static void abandon_cb(struct service_wait *wait) {
     struct run *run = (struct run *)(void *)wait;
     end_agreement(run, false);
-    service_record_audit_unsettled(run->kms->worker.shared, run->records, &run->written);
+    service_record_audit_unsettled(run->kms->worker.shared, run->call.records, &run->call.written);
 }
 
 static uint64_t left_ms_of(const struct run *run, uint64_t now_ms) {
-    uint64_t deadline_at_ms = rpc_call_deadline_at_ms(run->call);
+    uint64_t deadline_at_ms = rpc_call_deadline_at_ms(run->rpc);
     return deadline_at_ms > now_ms ? deadline_at_ms - now_ms : 0;
 }
 
@@ -339,115 +319,90 @@ static uint64_t until_answer(const struct run *run, uint64_t now_ms) {
 /* Returns the end of the wait for the caller's timestamps. The call must not time out over this
  * optional wait, or the caller would never receive may_miss and drop the timestamps. A write keeps
  * half of its time for execution and acknowledgement. */
-static uint64_t until_known(const struct run *run, const struct service_call *call,
-                            uint64_t now_ms) {
+static uint64_t until_known(const struct run *run, uint64_t now_ms) {
     uint64_t until_ms = now_ms + run->kms->worker.shared->read_wait_ms;
     uint64_t last_ms =
-        call->is_write ? now_ms + left_ms_of(run, now_ms) / 2 : until_answer(run, now_ms);
+        run->call.is_write ? now_ms + left_ms_of(run, now_ms) / 2 : until_answer(run, now_ms);
     /* The call fails without the proof of absence, so that wait uses all available time. */
-    return until_ms < last_ms && !call->awaits_absence ? until_ms : last_ms;
+    return until_ms < last_ms && run->call.awaited != SERVICE_AWAITS_ABSENCE ? until_ms : last_ms;
 }
 
-static uint64_t until_of(const struct run *run, const struct service_call *call, uint64_t now_ms) {
+static uint64_t until_of(const struct run *run, uint64_t now_ms) {
     uint64_t until_ms = until_answer(run, now_ms);
     uint64_t sooner_ms = until_ms;
-    switch (run->awaited) {
-    case AWAITS_SHOWN:
-        return until_known(run, call, now_ms);
-    case AWAITS_ABSENCE:
-        if (call->records == NULL) {
-            return until_known(run, call, now_ms);
+    switch (run->call.awaited) {
+    case SERVICE_AWAITS_SHOWN:
+        return until_known(run, now_ms);
+    case SERVICE_AWAITS_ABSENCE:
+        if (run->call.records == NULL) {
+            return until_known(run, now_ms);
         }
         /* A partitioned node refuses every use of a key. The client needs time for another node. */
         sooner_ms = left_ms_of(run, now_ms) / 2;
         sooner_ms = now_ms + (sooner_ms < SERVICE_LEASE_MS ? sooner_ms : SERVICE_LEASE_MS);
         break;
-    case AWAITS_PAUSE:
-        sooner_ms = call->pause_until_ms;
+    case SERVICE_AWAITS_PAUSE:
+        sooner_ms = run->call.pause_until_ms;
         break;
-    case AWAITS_AGREEMENT:
-    case AWAITS_ACKS:
+    case SERVICE_AWAITS_AGREEMENT:
+    case SERVICE_AWAITS_ACKS:
+    case SERVICE_AWAITS_TURN:
         break;
     }
     return sooner_ms < until_ms ? sooner_ms : until_ms;
 }
 
-static enum awaited awaited_by(const struct service_call *call) {
-    if (service_agreement_is_open(call->agreements)) {
-        return AWAITS_AGREEMENT;
-    }
-    if (call->pause_until_ms != 0) {
-        return AWAITS_PAUSE;
-    }
-    if (call->awaits_absence) {
-        return AWAITS_ABSENCE;
-    }
-    return call->awaits_acks ? AWAITS_ACKS : AWAITS_SHOWN;
-}
-
-/* Copies what the method's next run needs. */
-static void keep(struct run *run, const struct service_call *call) {
-    run->written = call->written;
-    run->agreements = call->agreements;
-    run->absence_moment = call->absence_moment;
-    run->is_over = call->is_over;
-    run->records = call->records;
-    run->state = call->state;
-    run->pause_stamp = call->pause_stamp;
-    run->app_id = call->caller->app_id;
-    run->is_write = call->is_write;
-    run->shown = call->shown;
-}
-
 /* Queues the call for its app's turn, or fails it. Unauthenticated clients share one queue. */
-static void queue(struct run *run, struct service_call *call) {
-    struct run *queued = arena_take(call->arena, sizeof(*queued));
+static void queue(struct run *run) {
+    struct run *queued = arena_take(run->call.arena, sizeof(*queued));
     struct rc rc = ERR(NOMEM);
-    keep(run, call);
+    run->app_id = run->call.caller->app_id;
     if (queued != NULL) {
         *queued = *run;
-        queued->turn =
-            (struct service_turn){ .call = run->call, .resume = go_on_cb, .ctx = queued };
-        rc = service_turns_add(&run->kms->turns, run->is_unauthenticated ? 0 : run->app_id,
+        queued->turn = (struct service_turn){ .call = run->rpc, .resume = go_on_cb, .ctx = queued };
+        rc = service_turns_add(&run->kms->turns, run->call.is_unauthenticated ? 0 : run->app_id,
                                &queued->turn);
     }
     if (rc.err != E_OK) {
-        status_set(&call->why, STATUS_UNAVAILABLE,
+        status_set(&run->call.why, STATUS_UNAVAILABLE,
                    "too many slow calls are queued on this node; try again");
-        fail(run, call);
+        fail(run);
     }
 }
 
 static bool may_wait(const struct run *run) {
     const struct service_waits *waits = &run->kms->waits;
     /* Owners' changes have a reserve, which the waiting calls of instances cannot fill. */
-    if (run->caller != NULL && run->is_write) {
+    if (run->caller != NULL && run->call.is_write) {
         return atomic_load(&waits->count) < SERVICE_WAIT_COUNT_MAX + SERVICE_WAIT_COUNT_MAX / 16 &&
                waits->bytes < SERVICE_WAIT_BYTES_MAX + SERVICE_WAIT_BYTES_MAX / 16;
     }
-    return service_waits_has_capacity(waits, run->call) &&
-           (!run->is_unauthenticated ||
+    return service_waits_has_capacity(waits, run->rpc) &&
+           (!run->call.is_unauthenticated ||
             atomic_load(&waits->count) < SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX);
 }
 
 /* Parks the call. Returns false if it cannot wait: the method must then be called again, and will
  * not wait for the same thing. A call may wait several times, for example first for the caller's
  * timestamps and then for acknowledgements. */
-static bool park(struct run *run, const struct service_call *call) {
+static bool park(struct run *run) {
     static bool (*const is_due[])(const struct service_wait *wait, const struct store *store) = {
-        [AWAITS_SHOWN] = knows_shown, [AWAITS_ABSENCE] = is_proven, [AWAITS_AGREEMENT] = is_agreed,
-        [AWAITS_ACKS] = has_acks,     [AWAITS_PAUSE] = is_spread,
+        [SERVICE_AWAITS_SHOWN] = knows_shown,   [SERVICE_AWAITS_ABSENCE] = is_proven,
+        [SERVICE_AWAITS_AGREEMENT] = is_agreed, [SERVICE_AWAITS_ACKS] = has_acks,
+        [SERVICE_AWAITS_PAUSE] = is_spread,
     };
     struct service_kms *kms = run->kms;
     uint64_t now_ms = uv_now(kms->cfg.worker.loop);
-    keep(run, call);
-    run->written.at_ms = now_ms;
-    run->awaited = awaited_by(call);
-    bool is_agreeing = run->awaited == AWAITS_AGREEMENT;
-    uint64_t until_ms = until_of(run, call, now_ms);
+    run->app_id = run->call.caller->app_id;
+    run->call.written.at_ms = now_ms;
+    bool is_agreeing = service_agreement_is_open(run->call.agreements);
+    if (is_agreeing) {
+        run->call.awaited = SERVICE_AWAITS_AGREEMENT;
+    }
+    uint64_t until_ms = until_of(run, now_ms);
     struct run *parked = NULL;
     if (until_ms > now_ms) {
-        parked = arena_take(rpc_call_arena(run->call), sizeof(*parked));
+        parked = arena_take(run->call.arena, sizeof(*parked));
     }
     if (parked == NULL || !may_wait(run)) {
         end_wait(run, false);
@@ -455,17 +410,18 @@ static bool park(struct run *run, const struct service_call *call) {
     }
     *parked = *run;
     parked->wait = (struct service_wait){
-        .call = run->call,
+        .call = run->rpc,
         .until_ms = until_ms,
-        .is_due = is_due[run->awaited],
+        .is_due = is_due[run->call.awaited],
         .resume = resume_cb,
         .abandon = is_agreeing ? abandon_cb : NULL,
     };
-    if (may_have_written(run) || (is_agreeing && service_agreement_is_write(run->agreements))) {
-        say_executed(run, call);
+    if (may_have_written(run) ||
+        (is_agreeing && service_agreement_is_write(run->call.agreements))) {
+        say_executed(run);
     }
     service_waits_add(&kms->waits, &parked->wait);
-    if (is_agreeing || run->awaited == AWAITS_ABSENCE) {
+    if (is_agreeing || run->call.awaited == SERVICE_AWAITS_ABSENCE) {
         ask_members(kms);
     }
     return true;

@@ -38,8 +38,11 @@ RC service_app_keys_of(struct service_worker *worker, const struct service_call 
 
 enum service_outcome service_take_turn(const struct service_worker *worker,
                                        struct service_call *call) {
-    call->awaits_turn = worker->turns != NULL && !service_turns_begin(worker->turns);
-    return call->awaits_turn ? SERVICE_WAITS : SERVICE_ANSWERED;
+    if (worker->turns == NULL || service_turns_begin(worker->turns)) {
+        return SERVICE_ANSWERED;
+    }
+    call->awaited = SERVICE_AWAITS_TURN;
+    return SERVICE_WAITS;
 }
 
 RC service_item_status(struct arena *arena, const struct status *status,
@@ -270,7 +273,7 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
         return SERVICE_ANSWERED;
     }
     if (!call->is_over) {
-        call->awaits_acks = true;
+        call->awaited = SERVICE_AWAITS_ACKS;
         return SERVICE_WAITS;
     }
     status_set(&call->why, STATUS_DEADLINE_EXCEEDED,

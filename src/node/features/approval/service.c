@@ -83,7 +83,7 @@ static enum service_outcome read_latest(struct run *run) {
                    "a majority of the voters did not respond in time");
         return SERVICE_FAILED;
     }
-    call->awaits_absence = true;
+    call->awaited = SERVICE_AWAITS_ABSENCE;
     return SERVICE_WAITS;
 }
 
@@ -433,7 +433,7 @@ static enum service_outcome await_majority(const struct service_shared *shared,
                    "a majority of the voters did not confirm the decision in time; repeat it");
         return SERVICE_FAILED;
     }
-    call->awaits_acks = true;
+    call->awaited = SERVICE_AWAITS_ACKS;
     return SERVICE_WAITS;
 }
 
