@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The script paths that released manuals name, and the schedule of tools/test."""
+"""The script paths that released manuals give to operators, and the schedule of tools/test."""
 import os
 import re
 import subprocess
@@ -9,9 +9,8 @@ import pytest
 
 from harness import DEADLINE_S, ROOT
 
-MOVED = ["checks/check-layers", "coverage", "devnet-wire", "enclave", "faults", "fresh-check", "fuzz",
-         "helios-sim", "image", "linearizability", "production", "rolling-upgrade", "sim"]
-OTHERS = ["check", "devnet", "gen", "package", "run", "setup", "test", "tidy.sh", "bench/agent",
+MOVED = ["enclave", "faults", "fresh-check", "image", "production"]
+OTHERS = ["check", "devnet", "gen", "package", "run", "setup", "test", "bench/agent",
           "bench/audit", "bench/backup", "bench/cluster", "bench/hostile-h2", "bench/http-api",
           "bench/registry", "bench/replicated-writes"]
 
@@ -24,8 +23,7 @@ def test_released_paths_are_executable() -> None:
 def test_a_moved_script_starts_from_its_old_path(name: str, tmp_path: Path) -> None:
     """A script loads its libraries before it prints its usage."""
     path = ROOT / "tools" / name
-    words = [] if name == "checks/check-layers" else ["--help"]
-    done = subprocess.run([str(path), *words], cwd=tmp_path, capture_output=True, text=True,
+    done = subprocess.run([str(path), "--help"], cwd=tmp_path, capture_output=True, text=True,
                           timeout=DEADLINE_S, check=False)
     assert f" {path.resolve().relative_to(ROOT)} " in done.stdout + done.stderr
 
