@@ -5,7 +5,7 @@
 
 #include "fault.h"
 #include "identity/keyfile.h"
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 #include "odyn_sim.h"
 
 static uv_loop_t loop;

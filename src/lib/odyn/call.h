@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The limits and data types that the blocking client (odyn.h) and the pool (pool.h) share. */
+/* The limits and data types that the blocking client (odyn.h) and the pool (odyn_pool/pool.h) share. */
 #pragma once
 
 #include "base/status.h"

@@ -3,8 +3,8 @@
  * response and has it verified. Both stay in locked memory, which is wiped after the call.
  *
  * The connection never blocks and has no timeouts. Its owner waits until the socket is ready and then
- * calls odyn_conn_step: odyn.c waits with poll(), remote.c with libuv. Internal to this module. One
- * owner thread. Raises no SIGPIPE and never uses a proxy. */
+ * calls odyn_conn_step: odyn.c waits with poll(), odyn_pool/remote.c with libuv.
+ * One owner thread. Raises no SIGPIPE and never uses a proxy. */
 #pragma once
 
 #include "base/secret.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The blocking client for Odyn, the service inside every enclave of the Nova platform. Odyn holds the
  * enclave's wallet key and its P-384 encryption key, and signs, encrypts and decrypts with them over
- * HTTP on loopback. pool.h offers the same calls without blocking; both use conn.h.
+ * HTTP on loopback. odyn_pool/pool.h offers the same calls without blocking; both use conn.h.
  *
  * The client verifies what it can: a signature must recover to Odyn's wallet, and a signed
  * transaction must be the one that was requested. It also pins the first wallet and the first

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes a request to Odyn and writes its JSON body. Internal to this module. Any thread. */
+/* Describes a request to Odyn and writes its JSON body. Any thread. */
 #pragma once
 
 #include "odyn/call.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses Odyn's responses and verifies everything in them that can be verified: a signature must
  * recover to Odyn's wallet, a signed transaction must be the one that was requested, and the wallet
- * and the encryption key must never change. Internal to this module. No I/O. */
+ * and the encryption key must never change. No I/O. */
 #pragma once
 
 #include "odyn/request.h"

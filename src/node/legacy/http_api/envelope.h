@@ -7,7 +7,7 @@
 #include "base/arena.h"
 #include "base/secret_json.h"
 #include "crypto/envelope.h"
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 #include "platform/fault.h"
 
 /* The members of an envelope, not yet validated. */

@@ -8,7 +8,7 @@
 
 #include "dispatch/call.h"
 #include "http/exchange.h"
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 #include "rpc/server.h"
 #include "state/status.h"
 

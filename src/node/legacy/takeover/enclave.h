@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 
 struct takeover_enclave; /* Opaque. */
 

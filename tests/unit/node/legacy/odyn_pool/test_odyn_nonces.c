@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/nonces.h"
+#include "odyn_pool/nonces.h"
 #include "test.h"
 
 static struct odyn_nonces nonces;

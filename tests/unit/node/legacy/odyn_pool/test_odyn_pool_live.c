@@ -6,7 +6,7 @@
 #include "base/hex.h"
 #include "crypto/random.h"
 #include "identity/keyfile.h"
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 #include "odyn_sim.h"
 
 #define TIMEOUT_MS 60000

@@ -8,7 +8,7 @@
 
 #include "identity/signer.h"
 #include "odyn/conn.h"
-#include "odyn/nonces.h"
+#include "odyn_pool/nonces.h"
 
 struct odyn_worker {
     const struct odyn_worker_ops *ops;

@@ -5,7 +5,7 @@
 
 #include "base/hex.h"
 #include "crypto/random.h"
-#include "odyn/worker.h"
+#include "odyn_pool/worker.h"
 
 /* One job on the thread pool. It owns copies of its input, because the caller may cancel it. */
 struct work {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replay detection for the local replacement of Odyn. See nonces.h. */
-#include "odyn/nonces.h"
+#include "odyn_pool/nonces.h"
 
 #include "crypto/random.h"
 

@@ -2,7 +2,7 @@
 /* The pool's worker that calls Odyn: it drives one connection (conn.h) from a libuv loop. */
 #include <stdlib.h>
 
-#include "odyn/worker.h"
+#include "odyn_pool/worker.h"
 
 struct remote {
     struct odyn_worker worker;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fair queue in front of Odyn. See queue.h. */
-#include "odyn/queue.h"
+#include "odyn_pool/queue.h"
 
 #include <stdlib.h>
 

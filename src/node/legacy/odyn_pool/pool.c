@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pool's jobs: queueing, assignment to workers, deadlines and shutdown. See pool.h. */
-#include "odyn/pool.h"
+#include "odyn_pool/pool.h"
 
 #include <stdlib.h>
 
@@ -8,8 +8,8 @@
 
 #include "base/hex.h"
 #include "base/secret_json.h"
-#include "odyn/queue.h"
-#include "odyn/worker.h"
+#include "odyn_pool/queue.h"
+#include "odyn_pool/worker.h"
 
 #define CONNECTION_COUNT 4
 /* Verifying a signature costs a tenth of a call, and the recipients verify each one. So the pool

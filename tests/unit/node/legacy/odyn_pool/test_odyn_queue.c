@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/queue.h"
+#include "odyn_pool/queue.h"
 #include "seeded.h"
 #include "test.h"
 

@@ -9,7 +9,7 @@
  * RESOURCE_EXHAUSTED.
  *
  * The pool verifies responses and pins Odyn's wallet and key like the blocking client, and has the same
- * errors (odyn.h). Everything runs on the loop's thread. */
+ * errors (odyn/odyn.h). Everything runs on the loop's thread. */
 #pragma once
 
 #include <uv.h>
