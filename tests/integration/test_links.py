@@ -78,12 +78,59 @@ def test_the_indexes_list_every_page(tracked: dict[str, str]) -> None:
     assert {name for name in tracked if re.fullmatch(r"docs/.*\.md", name)} - listed == set()
 
 
-def test_each_claimed_protection_names_a_test_that_exists() -> None:
-    section = (ROOT / "docs/reference/security.md").read_text().split("## Who can still do what")[1]
-    claims, tests = section.split("\n## ")[0].split("| | Tests")
-    rows = dict(re.findall(r"(?m)^\| \[(\d+)\] (.*::.*)", tests))
-    assert set(re.findall(r"\[(\d+)\]", claims)) == set(rows)
-    for cell in claims.split("|")[1:]:
-        assert re.search(r"\[\d+\]", cell) or "cannot" not in cell.lower(), cell
-    for file, name in re.findall(r"`(\w+\.py)::(\w+)`", tests):
-        assert f"\ndef {name}(" in (ROOT / "tests/integration" / file).read_text(), name
+# What the security model says that a party cannot do, and the tests that attempt it.
+PROTECTIONS = {
+    "take an existing secret": [
+        "test_approval.py::test_the_registry_alone_gets_no_secret_no_data_and_no_vote"],
+    "take a share": [
+        "test_false_node.py::test_the_false_node_gets_no_share_when_it_is_the_only_collector",
+        "test_anchor.py::test_a_false_node_cannot_change_or_strip_a_text",
+        "test_anchor.py::test_a_text_that_was_stripped_earlier_gives_no_share_away"],
+    "pose as a node": [
+        "test_false_node.py::test_a_false_node_gets_nothing_and_changes_nothing",
+        "test_verify.py::test_the_agent_follows_the_wallet_at_an_address"],
+    "end a wait for data without the secret": [
+        "test_false_takeover.py::test_a_failed_attempt_begins_no_takeover",
+        "test_recovery.py::test_only_the_owner_can_resume"],
+    "get an application's keys": [
+        "test_approval.py::test_an_unapproved_member_gets_nothing_of_an_application"],
+    "read a backup": [
+        "test_backup.py::test_nothing_is_in_the_clear"],
+    "act as an application's owner": [
+        "test_owner.py::test_no_owner_has_the_powers_of_another"],
+    "make running nodes serve another secret": [
+        "test_approval.py::test_a_node_keeps_its_secret_while_the_hash_names_another"],
+    "take over running or pinned nodes with a retired generation": [
+        "test_branches.py::test_shares_without_a_threshold_of_custodians_switch_no_node",
+        "test_branches.py::test_a_deceived_joiner_exchanges_nothing_with_the_cluster",
+        "test_branches.py::test_a_joiner_with_a_pinned_generation_cannot_be_deceived",
+        "test_authority.py::test_whoever_supplies_generation_0_chooses_no_voters"],
+    "reach other applications or the master secret": [
+        "test_owner.py::test_no_owner_has_the_powers_of_another",
+        "test_services.py::test_apps_do_not_see_each_other",
+        "test_services.py::test_derive_differs_between_apps_and_not_within_one",
+        "test_cluster.py::test_only_members_replicate"],
+    "act with fewer custodians": [
+        "test_recovery.py::test_two_of_three_never_suffice",
+        "test_approval.py::test_a_withdrawal_holds_on_a_partitioned_node"],
+    "read or alter other calls": [
+        "test_hostile_proxy.py::test_the_proxy_sees_identities_but_no_data",
+        "test_hostile_proxy.py::test_tampering_is_detected",
+        "test_cluster.py::test_no_secret_in_a_log"],
+    "revive a revoked caller": [
+        "test_chain_clock.py::test_set_back_with_the_head_frozen"],
+    "give other code a measurement that you have verified": [
+        "test_verify.py::test_each_fault_fails_its_step"],
+}
+
+
+def test_each_claimed_protection_has_a_test_that_exists() -> None:
+    page = (ROOT / "docs/reference/security.md").read_text()
+    section = page.split("## Who can still do what")[1].split("\n## ")[0]
+    table = "".join(re.findall(r"(?m)^\|.*", section))
+    claims = "; ".join(re.findall(r"(?i)cannot ([^.|]*)", table))
+    assert set(claims.split("; ")) == set(PROTECTIONS)
+    for tests in PROTECTIONS.values():
+        assert tests
+        for file, name in (test.split("::") for test in tests):
+            assert f"\ndef {name}(" in (ROOT / "tests/integration" / file).read_text(), name

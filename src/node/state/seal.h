@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypts and decrypts stored values. A stored value is nonce, ciphertext and tag (XAES-256-GCM) under
  * the app's data key. The app id and the record's key are the associated data, so a value cannot be moved
- * to another record (docs/reference/security.md, "Stored values"). Any thread. */
+ * to another record (docs/reference/recovery-formats.md, "Stored values"). Any thread. */
 #pragma once
 
 #include "crypto/xaes.h"
