@@ -114,7 +114,7 @@ static bool is_away(struct world *w, const struct machine *m, const struct machi
 
 /* A dead record goes only when every member has it, or what is greater. Of those that are members
  * for so long that every node knows it, and in service; and not of one that began lately, unheard
- * of: what it has pulled came from those that knew as much (docs/reference/replication-proof.md, section 13). */
+ * of: what it has pulled came from those that knew as much (src/core/replica/PROOF.md, section 13). */
 static void check_covered(struct world *w, const struct machine *m, unsigned cell,
                           const struct store_stamp *stamp) {
     bool is_view_old = w->now_ms - w->chain.members_changed_at_ms <= VIEW_MS || m->is_retired;
@@ -166,7 +166,7 @@ static bool floor_tells(const struct world *w, const struct machine *m,
     return false;
 }
 
-/* What known covers is here, or was superseded and collected (docs/reference/replication-proof.md, invariant K);
+/* What known covers is here, or was superseded and collected (src/core/replica/PROOF.md, invariant K);
  * and then the floor says so (R2). */
 static void check_known(struct world *w, struct machine *m) {
     struct store_known_entry entries[KNOWN_COUNT_MAX];

@@ -295,7 +295,7 @@ struct  Novakms__V1__PullRequest
   /*
    * The incarnations of the other members. The responder does not count a member's acknowledgements
    * from a different incarnation until that member has responded to it
-   * (docs/reference/replication-proof.md, section 6). At most 1280.
+   * (src/core/replica/PROOF.md, section 6). At most 1280.
    */
   size_t n_heard;
   Novakms__V1__MemberIncarnation **heard;

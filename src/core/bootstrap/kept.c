@@ -81,7 +81,7 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
 
 /* next is only a fallback for when no member supplies the secret. Fetching the secret again
  * tells the node that generated it which members may have started serving
- * (docs/reference/replication-proof.md, section 11). */
+ * (src/core/replica/PROOF.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
     return facts_allow_use(b, &b->next) && b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES &&
            kept_has_space(b);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proofs of absence. A read that finds nothing can ask for proof that no QUORUM write is missing
  * here. The node then fully pulls a read quorum, with requests made after the read
- * (docs/reference/replication-proof.md, section 9). */
+ * (src/core/replica/PROOF.md, section 9). */
 #include "replica/internal.h"
 
 uint64_t replica_ask_absence(struct replica *r) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Digests check the protocol itself: nodes with the same version vector must hold the same data.
  * Writes continue during a comparison, so a member's digests are compared with what this node held
- * at the member's vector (docs/reference/replication-proof.md, section 12). */
+ * at the member's vector (src/core/replica/PROOF.md, section 12). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tells lost records from deleted ones during a repair. In both cases the version vector covers the
  * record and the store lacks its key. A lost record must be restored, and a collected delete must
- * not be undone (docs/reference/replication-proof.md, section 12). */
+ * not be undone (src/core/replica/PROOF.md, section 12). */
 #include <stdlib.h>
 #include <string.h>
 

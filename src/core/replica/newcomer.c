@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets the first nodes of a new cluster start without a read quorum
- * (docs/reference/replication-proof.md, section 11). The founder generated the master secret, so
+ * (src/core/replica/PROOF.md, section 11). The founder generated the master secret, so
  * for a while it knows every node that can have entered service. A member that never was in service
  * has acknowledged nothing, and has nothing to lose. */
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Receives a page: checks it, merges its records, and after the last page of a pass joins the
- * sender's garbage-collection horizon and version vector (docs/reference/replication-proof.md,
+ * sender's garbage-collection horizon and version vector (src/core/replica/PROOF.md,
  * section 5). */
 #include <stdio.h>
 #include <string.h>

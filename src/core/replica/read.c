@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the records of an outgoing page from the store's log, in sections that each hold the lock
- * briefly (docs/reference/replication-proof.md, section 5). */
+ * briefly (src/core/replica/PROOF.md, section 5). */
 #include "replica/internal.h"
 
 static size_t cost_of(const struct store_record *record) {

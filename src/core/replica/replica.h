@@ -2,7 +2,7 @@
 /* Replicates this node's store. Each node pulls from every other member the records that it lacks.
  * This module decides which member to pull from, which pages may be merged, what each member has
  * acknowledged, which tombstones may be garbage-collected, and when a starting node has enough data
- * to serve. docs/reference/replication.md has the rules R1 to R5, and replication-proof.md the
+ * to serve. docs/reference/replication.md has the rules R1 to R5, and src/core/replica/PROOF.md the
  * proof.
  *
  * Pure: no I/O, clock or randomness. The node or the simulator carries the messages. Each call
@@ -459,7 +459,7 @@ uint32_t replica_other_count(const struct replica *r);
  * the moment for replica_prove_absence, which is never 0. */
 uint64_t replica_ask_absence(struct replica *r);
 /* Reports whether this node has every write that was acknowledged with QUORUM before the moment
- * (docs/reference/replication-proof.md, section 9). Once that is proven, the caller repeats the
+ * (src/core/replica/PROOF.md, section 9). Once that is proven, the caller repeats the
  * read. */
 struct replica_absence {
     bool is_proven;

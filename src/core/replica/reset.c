@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a node keeps when a member tells it to drop its data (docs/reference/replication-proof.md, section 14).
+/* What a node keeps when a member tells it to drop its data (src/core/replica/PROOF.md, section 14).
  *
  * After a restore, an old node that was only unreachable may return. It has garbage-collected deletes that
  * the backup does not contain, so rule R1 resets the new nodes. They must not lose what clients have

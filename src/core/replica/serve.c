@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Serves a member's pull request: checks it, records its version vector as an acknowledgement, and
  * decides whether to send a page, wait for new writes, or demand a reset
- * (docs/reference/replication-proof.md, section 5). */
+ * (src/core/replica/PROOF.md, section 5). */
 #include <string.h>
 
 #include "replica/internal.h"

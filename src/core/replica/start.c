@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides when a starting node enters service: once it has fully pulled a read quorum, or once its
- * wait has ended (rule R4; docs/reference/replication-proof.md, section 11). */
+ * wait has ended (rule R4; src/core/replica/PROOF.md, section 11). */
 #include <stdio.h>
 
 #include "replica/internal.h"

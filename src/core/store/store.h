@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The in-memory store of encrypted records, with one namespace per application. Each node holds a
  * full replica. Replicas converge because store_merge is the join of a lattice: for each key, the
- * record with the greater timestamp wins (docs/reference/replication-proof.md has the proof). The
+ * record with the greater timestamp wins (src/core/replica/PROOF.md has the proof). The
  * store is pure: time and random bytes are arguments, and values are opaque ciphertext.
  *
  * Terms used in this module:

@@ -4,7 +4,7 @@
  *
  * A request from an incarnation proves nothing, because it may be a delayed message of a dead one. A
  * response proves that the incarnation was alive after our request was sent. Every other incarnation
- * that we had heard of by then is therefore dead, and is retired. See docs/reference/replication-proof.md,
+ * that we had heard of by then is therefore dead, and is retired. See src/core/replica/PROOF.md,
  * section 6. Pure; the caller holds the replica's lock. */
 #pragma once
 

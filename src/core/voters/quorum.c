@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts voters. This file decides which voters are gone, whether a predicate holds for a quorum, and
- * whether a new voter set has the data of the previous one (docs/reference/replication-proof.md,
+ * whether a new voter set has the data of the previous one (src/core/replica/PROOF.md,
  * section 10). */
 #include <inttypes.h>
 #include <stdio.h>

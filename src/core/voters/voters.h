@@ -2,7 +2,7 @@
 /* Decides which nodes count towards a quorum. Every start of a node adds an entry to the registry, and
  * nobody removes the old entry, so a majority of all listed members would soon be unreachable. The nodes
  * therefore maintain a voter set, which a majority of its own voters changes by one voter at a time.
- * docs/reference/replication.md has the rules C1 to C6, and replication-proof.md, section 10, the proof.
+ * docs/reference/replication.md has the rules C1 to C6, and src/core/replica/PROOF.md, section 10, the proof.
  *
  * The module knows nothing of records or pulls. It reads the facts in voters/membership.h, and the
  * replica carries its votes inside ordinary messages. Pure: no I/O, clock or randomness. The caller

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proves that a key is absent: before a call reports that, the node confirms with enough members
- * that it has missed no acknowledged write (docs/reference/replication-proof.md, section 9). */
+ * that it has missed no acknowledged write (src/core/replica/PROOF.md, section 9). */
 #include <inttypes.h>
 
 #include "dispatch/values.h"

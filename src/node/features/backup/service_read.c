@@ -7,7 +7,7 @@
  * requests that "follow" that position without waiting for the responses.
  *
  * A file ends only after a proof that this node has every write that was acknowledged with QUORUM before
- * the caller's run began (docs/reference/replication-proof.md, section 9). The file is then read to the end of the log,
+ * the caller's run began (src/core/replica/PROOF.md, section 9). The file is then read to the end of the log,
  * so it has these writes too, even if an earlier run began it long ago. In version 2 every request that does
  * not follow makes the proof, and only such a request lets others follow. In version 1 the requests that
  * begin and end the file make it. */
