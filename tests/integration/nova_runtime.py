@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The runtime of a Nova application, as far as it speaks to the KMS: what stands in every enclave today
+"""The runtime of a Nova application, as far as it speaks to the KMS: what stands in every enclave
 and turns an application's calls into requests of the HTTP API. Written from a description of it, not
 from our server, and as hard to please: it compares hex as text, searches the texts of errors, and makes
 a new wallet when it is told that there is none.

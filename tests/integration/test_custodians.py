@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The list of custodians changes, and versions are deprecated. The first list's shares were written by
-release 03c4a16. The tests on chain are one story, in their order."""
+late 0.1.0. The tests on chain are one story, in their order."""
 import pathlib
 import re
 import subprocess

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The HTTP API of today's applications, used by their runtime (nova_runtime.py): all that it does, with
+"""The HTTP API, used by the platform's runtime (nova_runtime.py): all that it does, with
 good answers and wrong ones, on one node."""
 import base64
 import json

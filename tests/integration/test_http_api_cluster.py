@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The runtime of today's applications (nova_runtime.py) with a cluster on the platform: what was
+"""The platform's runtime (nova_runtime.py) with a cluster on the platform: what was
 acknowledged is found at every node or none says that it is not there, and no wallet is replaced."""
 import concurrent.futures
 import contextlib

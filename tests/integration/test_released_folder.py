@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A development node opens the folder that release 03c4a16 wrote."""
+"""A development node opens the folder that late 0.1.0 wrote."""
 import pathlib
 import subprocess
 

@@ -109,13 +109,13 @@ class App:
                             has_key=False)
 
     def released_text(self) -> str:
-        """Returns the text that novakmsctl of 03c4a16 has the owner sign today."""
+        """Returns the text that novakmsctl of late 0.1.0 has the owner sign."""
         _, _, _, chain, registry, *_, until = self.text().split(":")
         return "NovaKMS:Restore:v1:%s:%s:%s:%d:%s" % (
             chain, registry, self.file.read_bytes()[16:48].hex(), self.id, until)
 
     def restore_as_released(self, text: str, parts: list[bytes]) -> Any:
-        """Calls as novakmsctl of 03c4a16 does."""
+        """Calls as novakmsctl of late 0.1.0 does."""
         return send_restore(self.node, parts, text, self.owner.sign(text.encode()), app_id=self.id)
 
 

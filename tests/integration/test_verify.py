@@ -273,7 +273,7 @@ class OldNode(LiveNode):
         return str(OLD_PROGRAM)
 
 
-@pytest.mark.skipif(not OLD_PROGRAM, reason="release 03c4a16 is not built")
+@pytest.mark.skipif(not OLD_PROGRAM, reason="late 0.1.0 is not built")
 def test_an_older_release_is_verified_through_the_platform(chain: Chain, cluster: Cluster) -> None:
     odyn: Any = Odyn()
     old = OldNode(chain, odyn, cluster.admit(odyn))

@@ -217,7 +217,7 @@ static const char *fetch_any(struct world *w, struct machine *m,
         struct replica_state giver;
         replica_giver_state(other->replica, other->store, wanted->bytes, &now, &giver);
         const struct replica_now here = node_now(w, m);
-        if (m->is_old) { /* Release 7fb4dd1 knows no hold. */
+        if (m->is_old) { /* Early 0.1.0 knows no hold. */
             memset(giver.hold, 0, sizeof(giver.hold));
         }
         replica_note_giver(m->replica, wanted->bytes, &giver, &here);

@@ -491,7 +491,7 @@ void fault_init(struct world *w) {
     for (uint32_t i = 0; i < w->fault_kind_count; i++) {
         w->fault_kinds[i] = kinds[rng_below(&w->rng, KIND_COUNT)];
     }
-    /* A cluster of today, one of the first release, and one that is being upgraded. */
+    /* A cluster of this release, one of early 0.1.0, and one that is being upgraded. */
     uint32_t version = rng_below(&w->rng, 10);
     w->old_percent = version < 5 ? 0 : version < 9 ? 100 : 70;
     if (rng_once_in(&w->rng, 6)) {

@@ -249,7 +249,7 @@ struct machine {
     int64_t wall_ms;   /* The offset of its wall clock from the true time. */
     bool is_clock_bad; /* It started with a wrong clock; only a restart fixes that. */
     bool is_small;     /* It started with little memory. */
-    bool is_old;       /* It runs release 7fb4dd1, which has no voter set. */
+    bool is_old;       /* It runs early 0.1.0, which has no voter set. */
     bool is_previous;  /* Of the release with voter sets and without conditional writes. */
     uint64_t hung_until_ms;
     enum chain_fault chain_fault;
@@ -398,7 +398,7 @@ struct world {
     uint32_t secret_count;
     uint32_t boot_count;
     uint32_t durability_resets;
-    uint32_t old_percent;                         /* Of nodes that start with release 7fb4dd1. */
+    uint32_t old_percent;                         /* Of nodes that start with early 0.1.0. */
     enum tally fault_kinds[FAULT_KIND_COUNT_MAX]; /* What this seed draws from. */
     uint32_t fault_kind_count;
     uint64_t fault_kinds_seen;

@@ -534,8 +534,8 @@ NOVAKMS_API enum novakms_code novakms_get(struct novakms *client,
                                           const struct novakms_get_args *args,
                                           struct novakms_result **out);
 /* Like novakms_get, but returns NOT_FOUND only if the node can prove that it lacks no QUORUM write
- * of the key. Returns UNAVAILABLE while too few members respond for that proof. A node of version
- * 0.1.0 at commit 7fb4dd1 treats it as novakms_get. */
+ * of the key. Returns UNAVAILABLE while too few members respond for that proof. A node of
+ * early 0.1.0 treats it as novakms_get. */
 NOVAKMS_API enum novakms_code novakms_get_proven(struct novakms *client,
                                                  const struct novakms_get_args *args,
                                                  struct novakms_result **out);

@@ -7,7 +7,7 @@
 #include "base/record.h"
 
 /* The cluster's own records are replicated under this app id, which no caller can have. It is
- * not 0, because nodes built from commit 7fb4dd1 reject records of app 0. */
+ * not 0, because nodes of early 0.1.0 reject records of app 0. */
 #define AUTH_APP_ID_CLUSTER (UINT64_MAX - 1)
 /* During a takeover, records copied from the Python and Rust nodes are stored under the app's id
  * with this bit set. */

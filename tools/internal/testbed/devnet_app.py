@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application of today, for tools/devnet demo: it runs in an enclave of its own, whose runtime speaks
+"""An HTTP API client, for tools/devnet demo: it runs in an enclave of its own, whose runtime speaks
 the nodes' HTTP API."""
 from __future__ import annotations
 

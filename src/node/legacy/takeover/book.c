@@ -11,7 +11,7 @@
 #define PREFIX "takeover"
 #define MEMBER_PREFIX PREFIX "/"
 #define NOTE_KEY PREFIX "/note"
-/* Release 03c4a16 reads everything under MEMBER_PREFIX, so these keys are outside it. */
+/* Late 0.1.0 reads everything under MEMBER_PREFIX, so these keys are outside it. */
 #define FINDINGS_KEY PREFIX "-findings"
 #define ACCEPTED_KEY PREFIX "-accepted"
 #define SETTLED_KEY PREFIX "-settled"
@@ -59,7 +59,7 @@ static RC write_entry(const struct takeover_member *member, struct writer *w) {
     return takeover_findings_write(&member->findings, w);
 }
 
-/* Release 03c4a16 wrote none of these fields, and called a node done without a snapshot. */
+/* Late 0.1.0 wrote none of these fields, and called a node done without a snapshot. */
 static RC read_snapshot_fields(struct reader *r, struct takeover_member *out) {
     uint8_t is_current = 0;
     if (r->len == 0) {

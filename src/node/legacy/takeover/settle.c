@@ -51,7 +51,7 @@ static RC put(const struct settling *s, struct span key, const struct value *val
     return rc.err == E_EXISTS ? OK : rc; /* An earlier attempt or another node has written it. */
 }
 
-/* NOT_FOUND: the version holds no value, or cannot be migrated. Only release 03c4a16 staged the latter. */
+/* NOT_FOUND: the version holds no value, or cannot be migrated. Only late 0.1.0 staged the latter. */
 static RC open_value(const struct settling *s, const struct takeover_record *record,
                      struct value *out) {
     enum takeover_reason reason = TAKEOVER_MALFORMED;

@@ -14,7 +14,7 @@
 #define VERSION_NAME_BYTES (HASH_BYTES + HASH_BYTES)
 /* In the name of a node's second entry, which holds the version before the key's last restart. */
 #define RESTART_BIT 0x80u
-/* Above two entries for each old node plus those that release 03c4a16 staged, and above a wallet's limit. */
+/* Above two entries for each old node plus those that late 0.1.0 staged, and above a wallet's limit. */
 #define VERSION_COUNT_MAX 192u
 #define RECORD_ARENA_BYTES_MAX ((size_t)32 * 1024 * 1024)
 

@@ -319,7 +319,7 @@ static void test_only_published_keys_need_no_identity(void **state) {
 
 /* What a node responds to a Derive and to a BatchDerive of one item, in generation 1. */
 enum node {
-    OLDER, /* As 03c4a16: the key of generation 0, and no other field. */
+    OLDER, /* As late 0.1.0: the key of generation 0, and no other field. */
     LAGGING,
     CURRENT
 };

@@ -495,7 +495,7 @@ static void test_settled_once(void **state) {
     close_world(&w);
 }
 
-/* Release 03c4a16 called a node done without a snapshot, so its verdict is not adopted. */
+/* Late 0.1.0 called a node done without a snapshot, so its verdict is not adopted. */
 static void test_entry_of_03c4a16(void **state) {
     (void)state;
     struct world w;
