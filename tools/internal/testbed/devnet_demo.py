@@ -158,7 +158,7 @@ class Load:
         self.check_failures()
         note("novakmsctl: %d writes acknowledged by a quorum, %d not, %d reads, none failed"
              % (len(self.acked), self.unacked, self.reads))
-        note("an application of today: %d values stored, %d refused, one wallet"
+        note("an HTTP API client: %d values stored, %d refused, one wallet"
              % (len(app.stored), app.refused))
 
     def check_failures(self) -> None:
@@ -266,7 +266,7 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         node, = net.add_nodes()
         net.await_node(node, STEP_S)
     same_key_everywhere(net)
-    say("novakmsctl writes with QUORUM and reads, and so does an application of today, through the HTTP "
+    say("novakmsctl writes with QUORUM and reads, and so does an application, through the HTTP "
         "API; both go to the next node when one fails")
     load = Load(net)
     try:
