@@ -196,6 +196,25 @@ def test_release_0_3_refuses_to_encrypt_with_a_named_version(tmp_path: pathlib.P
                     getattr(old, method)("c@0/xaes-256-gcm", version=1, **fields)
 
 
+@needs_0_3
+def test_schnorr_and_macs_reach_an_upgraded_node_or_ask_for_one(tmp_path: pathlib.Path) -> None:
+    """Without an application file, whose pin would exclude the older node."""
+    with twins(tmp_path, OLDER_NODE) as (new, old):
+        def start(nodes: list[Node], *options: str) -> Agent:
+            return Agent(*options, "--server", ",".join("%s:%d" % node.rpc for node in nodes),
+                         "--registry", new.registry_path, "--identity", new.dir / "app.key")
+
+        with start([old], "--key", "m=hmac-sha256") as agent:
+            agent.logged("upgrade every node")
+            for method in "SignSchnorr", "GetSchnorrKey", "ComputeMac", "VerifyMac":
+                with fails("UNIMPLEMENTED", "upgrade every node"):
+                    getattr(Keys(agent), method)("m")
+        with start([old, new], "--key", "m=hmac-sha256") as agent:
+            agent.logged("m was created")
+            keys = Keys(agent)
+            assert keys.VerifyMac("m", mac=keys.ComputeMac("m").mac).version == 1
+
+
 def test_a_named_version_needs_a_full_selector(kms: Conn) -> None:
     keys = Keys(kms)
     keys.CreateKey("c", type="KEY_TYPE_XAES_256_GCM")
@@ -269,7 +288,8 @@ def test_an_application_adopts_a_file_and_keeps_its_keys(node: Node, tmp_path: p
 
 # --- on chain ----------------------------------------------------------------------------------------
 
-FIRST = [USERS, CARDS, "inbox age versions=1@0 current=1"]
+FIRST = [USERS, CARDS, "inbox age versions=1@0 current=1",
+         "tokens hmac-sha256 per-user versions=1@0 current=1"]
 
 
 def image(current: int, retired: str = "") -> list[str]:
@@ -374,16 +394,30 @@ class Made:
         self.wallet, self.card = keys.signer("users#ada"), keys.encrypt("cards")
         self.version = header(self.card)[0]
         self.letter = age_encrypt(keys.GetPublicKey("inbox").address, PLAIN)
+        self.mac = keys.ComputeMac("tokens#ada", message=PLAIN).mac
+        self.taproot = keys.GetSchnorrKey("users#ada", is_taproot=True)
+        assert (self.taproot.public_key, self.mac[4]) == (self.wallet, self.version)
 
     def check_usable(self, keys: Keys) -> None:
         assert keys.signer("users#ada", self.version) == self.wallet
         assert keys.opens("cards", self.card) and keys.opens("inbox", self.letter)
         assert keys.batch("BatchDecrypt", "cards", self.card) == [PLAIN]
+        assert keys.ComputeMac("tokens#ada", message=PLAIN, version=self.version).mac == self.mac
+        for mac, version in (self.mac, 0), (self.mac[5:], self.version):
+            verified = keys.VerifyMac("tokens#ada", message=PLAIN, mac=mac, version=version)
+            assert verified.version == self.version
+        signed = keys.SignSchnorr("users#ada", version=self.version, digest=bytes(32), is_taproot=True)
+        assert signed.x_only_key == self.taproot.x_only_key
 
     def check_retired(self, keys: Keys) -> None:
         for method, name, fields in [
                 ("Sign", "users#ada", {"version": self.version, "input": bytes(32)}),
                 ("GetPublicKey", "users#ada", {"version": self.version}),
+                ("SignSchnorr", "users#ada", {"version": self.version, "digest": bytes(32)}),
+                ("GetSchnorrKey", "users#ada", {"version": self.version}),
+                ("ComputeMac", "tokens#ada", {"version": self.version}),
+                ("VerifyMac", "tokens#ada", {"message": PLAIN, "mac": self.mac}),
+                ("VerifyMac", "tokens#ada", {"version": self.version, "mac": self.mac[5:]}),
                 ("Decrypt", "cards", {"ciphertext": self.card}),
                 ("Rewrap", "cards", {"ciphertext": self.card}),
                 ("Decrypt", "inbox", {"ciphertext": self.letter, "version": self.version})]:
@@ -432,11 +466,19 @@ def test_two_images_read_each_others_data(world: World, old: Made) -> None:
             old.check_usable(activated)
         with fails("INVALID_ARGUMENT", "an image with a later file"):
             first.opens("cards", new.card)
+        for name, message, mac, text in [("tokens#ada", PLAIN, new.mac, "an image with a later file"),
+                                         ("tokens", PLAIN, old.mac, "names no user"),
+                                         ("tokens#bob", PLAIN, old.mac, "mac: "),
+                                         ("tokens#ada", PLAIN + b"1", old.mac, "mac: ")]:
+            with fails("INVALID_ARGUMENT", text):
+                first.VerifyMac(name, message=message, mac=mac)
 
 
 @pytest.mark.parametrize("wrong, right", [
     ("users ed25519 per-user versions=1@0 current=1", image(1)[0]),
-    ("cards xaes-256-gcm versions=1-2@0 current=2", image(2)[1])], ids=["type", "generation"])
+    ("cards xaes-256-gcm versions=1-2@0 current=2", image(2)[1]),
+    ("tokens hmac-sha256 per-user versions=1-2@0 current=2", image(2)[3])],
+    ids=["type", "generation", "mac"])
 def test_a_file_that_contradicts_a_key_does_not_start(world: World, old: Made, new: Made, wrong: str,
                                                       right: str) -> None:
     def start(key: str) -> subprocess.CompletedProcess[str]:
@@ -481,7 +523,8 @@ def test_a_retired_version_stays_retired_without_a_backup(world: World, old: Mad
 def test_after_a_loss_calls_reach_the_files_keys_whatever_the_records_say(world: World, old: Made,
                                                                         new: Made) -> None:
     world.lose()
-    for name, kind in ("users", "ED25519"), ("cards", "XAES_256_GCM"), ("inbox", "AGE"), ("c", "P256"):
+    for name, kind in [("users", "ED25519"), ("cards", "XAES_256_GCM"), ("inbox", "AGE"), ("c", "P256"),
+                       ("tokens", "HMAC_SHA256")]:
         world.direct.CreateKey(name, type="KEY_TYPE_" + kind, generation=1)
     assert world.direct.signer("users#ada", 1) != old.wallet
     for current, made in (1, old), (2, new):

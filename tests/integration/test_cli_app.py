@@ -117,6 +117,17 @@ def test_an_edit_changes_only_its_line(mark: str, end: str) -> None:
     assert FILE.is_symlink() and FILE.read_bytes() == (mark + end.join(lines) + end).encode()
 
 
+def test_the_users_of_a_mac_key_learn_what_changes() -> None:
+    ctl("app init --new")
+    ctl("app key add tokens --type hmac-sha256 --public", USAGE)
+    ctl("app key add tokens --type hmac-sha256 --per-user")
+    assert "must name version 1 first" in ctl("app key rotate tokens")
+    said = ctl("app key activate tokens") + ctl("app key retire tokens --version 1")
+    assert "Existing MACs still verify" in said and "cannot compute or verify MACs" in said
+    assert not re.search("address|decrypt", said)
+    assert entries()[-1] == "key='tokens hmac-sha256 per-user versions=1-2 current=2 retired=1'"
+
+
 def test_a_comment_stays_with_its_key_and_a_conflict_is_refused() -> None:
     FILE.write_text("format=1\nderive_kdf=nova-v2\n# About m.\nkey='m age versions=1 current=1'\n")
     ctl("app key add a --type age")
@@ -159,6 +170,9 @@ def test_adoption_never_guesses() -> None:
     for current in "wallet=1", "wallet=4", "wallet", "other=1", "wallet=2,wallet=3":
         assert "--current" in ctl(f"{ADOPT} {derive} --current {current}", USAGE)
     whole = f"{ADOPT} {derive} --current wallet=2"
+    listing.write_text(LISTING.replace("p256", "hmac-sha256"))
+    assert "its own MACs" in ctl(f"{ADOPT} {derive}", USAGE)
+    listing.write_text(LISTING)
     for old, new, message in (("key_count=2\n", "", "key_count"), ("count=2", "count=3", "key_count"),
                               ("1001", "7", "application 7"), ("2@1", "2@2", "generation 2"),
                               ("1-3@0", "1-3", "line 3"), ("wallet", "cards", "repeats")):

@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+import ecdsa
 import pytest
 
 import harness
@@ -151,6 +152,56 @@ def test_der_has_minimal_integers(ctl: Ctl, node: Node) -> None:
         tool("openssl pkeyutl -verify -pubin -inkey key.pem -sigfile signature", digest)
 
 
+def is_schnorr_signature(x_only_key: bytes, digest: bytes, signature: bytes) -> bool:
+    curve, tag = ecdsa.SECP256k1, hashlib.sha256(b"BIP0340/challenge").digest()
+    point = ecdsa.VerifyingKey.from_string(b"\2" + x_only_key, curve).pubkey.point
+    challenge = hashlib.sha256(tag + tag + signature[:32] + x_only_key + digest).digest()
+    r, s, e = (int.from_bytes(part, "big") for part in (signature[:32], signature[32:], challenge))
+    nonce = curve.generator * s + point * (-e % curve.order)
+    return bool(nonce.x() == r and nonce.y() % 2 == 0)
+
+
+def test_schnorr_signatures_verify_with_the_shown_key(ctl: Ctl) -> None:
+    ctl("key create coins --type secp256k1")
+    digest, root = os.urandom(32), "--script-root " + "ab" * 32
+    point = ctl("public-key coins --format raw")
+    shown = []
+    for options in "--schnorr", "--taproot", "--taproot " + root:
+        key = json.loads(ctl(f"public-key coins {options} --json"))
+        signed = json.loads(ctl(f"sign coins {options} --json", digest))
+        x_only_key = ctl(f"public-key coins {options} --format raw")
+        assert key["x_only_key"] == signed["x_only_key"] == x_only_key.hex()
+        assert key["public_key"] == signed["public_key"] == point.hex()
+        assert is_schnorr_signature(x_only_key, digest, bytes.fromhex(signed["signature"]))
+        shown.append(key)
+    assert len({key["x_only_key"] for key in shown}) == 3 and "address" not in shown[0]
+    assert ctl("public-key coins --schnorr").decode() == point[1:33].hex() + "\n"
+    address = "public-key coins --taproot --format address "
+    assert ctl(address + root).decode() == shown[2]["address"] + "\n"
+    for network, start in ("mainnet", b"bc1p"), ("signet", b"tb1p"), ("regtest", b"bcrt1p"):
+        text = ctl(address + "--network " + network).strip()
+        assert text.startswith(start) and len(text) == len(start) + 58
+    ctl("sign coins --taproot", digest + b"\n", code=USAGE)
+
+
+def test_macs_verify_after_a_rotation(ctl: Ctl) -> None:
+    ctl("key create hooks --type hmac-sha256")
+    mac = ctl("mac hooks", BINARY).decode().strip()
+    ctl("key rotate hooks")
+    assert json.loads(ctl("mac hooks --json", BINARY))["mac"][:10] == "0100000002"
+    assert ctl("mac hooks --bare --version 1", BINARY).decode().strip() == mac[10:]
+    in_base64 = ctl("mac hooks --version 1 --format base64", BINARY).decode()
+    for valid in mac, "0x" + mac, in_base64, mac[10:] + " --version 1":
+        verified = json.loads(ctl("verify-mac hooks --json " + valid, BINARY))
+        assert verified == {"is_valid": True, "version": 1}
+    assert b"is valid" in ctl("verify-mac hooks " + mac, BINARY)
+    ctl("verify-mac hooks " + mac, BINARY + b"x", code=USAGE)
+    for invalid in mac[10:], mac[:-2], mac + "00", mac + " --version 2", mac[10:] + " --version 2":
+        ctl("verify-mac hooks " + invalid, BINARY, code=USAGE)
+    ctl("key disable hooks --version 1")
+    ctl("verify-mac hooks " + mac, BINARY, code=OTHER)
+
+
 def test_age_files_decrypt(ctl: Ctl) -> None:
     ctl("key create inbox --type age")
     recipient = ctl("public-key inbox --format address").decode()
@@ -227,7 +278,14 @@ def test_a_wrong_statement_shows_no_key() -> None:
 
 
 @pytest.mark.parametrize("line, text", [
-    ("key", "needs create"), ("key create k", "--type"), ("key create k --type rsa", "p256 or age"),
+    ("key", "needs create"), ("key create k", "--type"), ("key create k --type rsa", "hmac-sha256"),
+    ("mac k --bare", "--version"), ("verify-mac k", "NAME MAC"), ("sign k --taproot --der", "no DER"),
+    ("sign k --schnorr --script-root " + "00" * 32, "need --taproot"),
+    ("sign k --taproot --script-root=", "32 bytes"), ("public-key k --network signet", "need --taproot"),
+    ("public-key k --taproot --network main", "mainnet"),
+    ("public-key k --taproot --format pem", "no PEM"),
+    ("public-key k --schnorr --format address", "only a Taproot"),
+    ("public-key k --taproot --app-id 7", "leave out --app-id"),
     ("key create k --type p256 --expected-public-key=", "must be a public key"),
     ("key disable k", "--version N"), ("key disable k --version", "needs a value"),
     ("key disable k --version 0", "1 or more"), ("key rotate k --version 2", "not an option of key"),

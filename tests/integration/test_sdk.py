@@ -262,6 +262,56 @@ def test_named_keys(node, pkg_config, tmp_path):
     assert run(program, node.dir).stdout == "4111 1111 1111 1111\n"
 
 
+TAPROOT_AND_MACS = r"""
+#include <novakms_app.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CHECK(condition) if (!(condition)) { (void)fputs("failed: " #condition "\n", stderr); return 1; }
+#define RESULT __attribute__((cleanup(novakms_free))) struct novakms_result *
+
+int main(int argc, char **argv) {
+    struct novakms *kms = NULL;
+    struct novakms_wallet wallet;
+    char address[NOVAKMS_TAPROOT_ADDRESS_BYTES];
+    RESULT signature = NULL;
+    RESULT mac = NULL;
+    RESULT valid = NULL;
+    RESULT invalid = NULL;
+    const struct novakms_app app = { .path = argv[1], .cfg.dev_dir = argv[argc - 1] };
+    CHECK(novakms_connect(&app, &kms, NULL) == NOVAKMS_OK);
+    CHECK(novakms_get_wallet(kms, "coins", novakms_text("ada"), &wallet, NULL) == NOVAKMS_OK);
+    CHECK(novakms_get_taproot_address(kms, &wallet, NOVAKMS_BITCOIN_REGTEST, address, NULL) == NOVAKMS_OK);
+    const struct novakms_sign_schnorr_args sign = {
+        .name = wallet.name, .version = wallet.version, .digest = { address, 32 }, .is_taproot = true };
+    CHECK(novakms_sign_schnorr(kms, &sign, &signature) == NOVAKMS_OK);
+    CHECK(memcmp(signature->public_key.ptr, wallet.public_key, wallet.public_key_len) == 0);
+
+    const struct novakms_compute_mac_args compute = { .name = "hooks", .message = novakms_text("a") };
+    CHECK(novakms_compute_mac(kms, &compute, &mac) == NOVAKMS_OK);
+    struct novakms_verify_mac_args verify = {
+        .name = "hooks", .message = compute.message, .mac = mac->bytes };
+    CHECK(novakms_verify_mac(kms, &verify, &valid) == NOVAKMS_OK && valid->key_version == 1);
+    verify.message = novakms_text("b");
+    CHECK(novakms_verify_mac(kms, &verify, &invalid) == NOVAKMS_INVALID_ARGUMENT);
+    puts(address);
+    novakms_close(&kms);
+    return 0;
+}
+"""
+
+
+def test_taproot_and_macs(node, sdk, pkg_config, tmp_path):
+    path = tmp_path / "coins.app"
+    path.write_text("format=1\nderive_kdf=nova-v2\nkey='coins secp256k1 per-user versions=1 current=1'\n"
+                    "key='hooks hmac-sha256 versions=1 current=1'\n")
+    program = compile_with(tmp_path, TAPROOT_AND_MACS, shared(pkg_config))
+    libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
+    assert run(program, path, node.dir, LD_LIBRARY_PATH=libdir).stdout == run(
+        harness.program("novakmsctl"), "--dev-dir", node.dir, "public-key", "coins#ada", "--version", "1",
+        "--taproot", "--network", "regtest", "--format", "address").stdout
+
+
 def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):
     program = compile_with(tmp_path, example(), static(pkg_config))
     for arguments, text in [([app_file(tmp_path), tmp_path], "node.json"), ([], "path must name"),

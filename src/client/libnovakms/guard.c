@@ -302,8 +302,9 @@ static RC read_mac(Novakms__V1__VerifyMacRequest *request, struct status *why) {
 static RC bind_verify_mac(const struct guard *guard, struct guard_call *call, struct status *why) {
     Novakms__V1__VerifyMacRequest *request = &call->bound.verify_mac;
     TRY(check_type(call, NAMED_KEY_HMAC_SHA256, why));
+    const bool is_from_header = request->version == 0;
     TRY(read_mac(request, why));
-    if (request->version > call->key->newest_version) {
+    if (is_from_header && request->version > call->key->newest_version) {
         return FAIL(why, INVALID,
                     "mac: is of version %" PRIu32
                     ", which the application file does not declare. It is forged, belongs to "

@@ -202,7 +202,7 @@ static struct mac_row {
     { "verify_retired", "tokens#a", 0, 37, { 1, [4] = 1 }, FAILS(FAILED_PRECONDITION, "retired") },
     { "verify_bare_retired", "tokens#a", 1, 32, { 0 }, FAILS(FAILED_PRECONDITION, "retired") },
     { "verify_later", "tokens#a", 0, 37, { 1, [4] = 5 }, FAILS(INVALID_ARGUMENT, "not declare") },
-    { "verify_bare_later", "tokens#a", 5, 32, { 0 }, FAILS(INVALID_ARGUMENT, "not declare") },
+    { "verify_bare_later", "tokens#a", 5, 32, { 0 }, FAILS(NOT_FOUND, "up to version 4") },
     { "verify_other_version", "tokens#a", 3, 37, { 1, [4] = 1 }, FAILS(INVALID_ARGUMENT, "") },
     { "verify_version_0", "tokens#a", 0, 37, { 1 }, FAILS(INVALID_ARGUMENT, "mac: ") },
     { "verify_format", "tokens#a", 0, 37, { 2, [4] = 3 }, FAILS(INVALID_ARGUMENT, "mac: ") },
