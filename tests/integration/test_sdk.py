@@ -267,7 +267,7 @@ TAPROOT_AND_MACS = r"""
 #include <stdio.h>
 #include <string.h>
 
-#define CHECK(condition) if (!(condition)) { (void)fputs("failed: " #condition "\n", stderr); return 1; }
+#define CHECK(condition) if (!(condition)) { (void)fputs(#condition "\n", stderr); return 1; }
 #define RESULT __attribute__((cleanup(novakms_free))) struct novakms_result *
 
 int main(int argc, char **argv) {
@@ -281,7 +281,8 @@ int main(int argc, char **argv) {
     const struct novakms_app app = { .path = argv[1], .cfg.dev_dir = argv[argc - 1] };
     CHECK(novakms_connect(&app, &kms, NULL) == NOVAKMS_OK);
     CHECK(novakms_get_wallet(kms, "coins", novakms_text("ada"), &wallet, NULL) == NOVAKMS_OK);
-    CHECK(novakms_get_taproot_address(kms, &wallet, NOVAKMS_BITCOIN_REGTEST, address, NULL) == NOVAKMS_OK);
+    CHECK(novakms_get_taproot_address(kms, &wallet, NOVAKMS_BITCOIN_REGTEST, address, NULL) ==
+          NOVAKMS_OK);
     const struct novakms_sign_schnorr_args sign = {
         .name = wallet.name, .version = wallet.version, .digest = { address, 32 }, .is_taproot = true };
     CHECK(novakms_sign_schnorr(kms, &sign, &signature) == NOVAKMS_OK);
@@ -308,8 +309,8 @@ def test_taproot_and_macs(node, sdk, pkg_config, tmp_path):
     program = compile_with(tmp_path, TAPROOT_AND_MACS, shared(pkg_config))
     libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
     assert run(program, path, node.dir, LD_LIBRARY_PATH=libdir).stdout == run(
-        harness.program("novakmsctl"), "--dev-dir", node.dir, "public-key", "coins#ada", "--version", "1",
-        "--taproot", "--network", "regtest", "--format", "address").stdout
+        harness.program("novakmsctl"), "--dev-dir", node.dir, "public-key", "coins#ada",
+        "--version", "1", "--taproot", "--network", "regtest", "--format", "address").stdout
 
 
 def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):
