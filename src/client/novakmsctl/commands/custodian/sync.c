@@ -20,6 +20,7 @@
 #define WAIT_MS_MAX (30ull * 86400 * 1000)
 /* A failure is retried this often while nothing changes, because each try may ask for a passphrase. */
 #define RETRY_COUNT_MAX 5u
+#define RECHECK_LOOKS_MAX 120u /* An hour. */
 #define LINE_BYTES 512
 #define SAY(s, ...) (void)snprintf((s)->line, sizeof((s)->line), __VA_ARGS__)
 
@@ -48,6 +49,8 @@ struct sync {
     json_t *dropped;
     bool lapses; /* The share's code is such an entry, but was not seen with that threshold. */
     bool keeps_revoked;
+    bool has_warned;  /* Of the revoked code. */
+    bool keeps_older; /* At the last successful fetch, older shares were not obsolete yet. */
     bool is_ready;
     bool needs_decision;
     char line[LINE_BYTES]; /* The last line of the output. */
@@ -248,7 +251,16 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
+    s->keeps_older = s->is_ready ? s->receipt.keep.code != STATUS_OK : s->keeps_older;
     return code;
+}
+
+static void warn_of_revoked(struct sync *s) {
+    if (s->keeps_revoked && !s->has_warned) {
+        ctl_warn("warning: your anchor keeps revoked code, because it has no other lasting entry. "
+                 "If that code is unsafe, remove it with `novakmsctl anchor remove`.");
+    }
+    s->has_warned = s->keeps_revoked;
 }
 
 /* Words the most urgent decision. The registry's measurement is never shown, because it is no evidence. */
@@ -292,9 +304,7 @@ static const char *awaited(const struct sync *s) {
     if (p->live_count > 1) {
         return "the end of the upgrade, which is the revocation of the other version";
     }
-    return s->is_ready && s->receipt.keep.code != STATUS_OK
-               ? "the step that makes your older shares obsolete"
-               : NULL;
+    return s->keeps_older ? "the step that makes your older shares obsolete" : NULL;
 }
 
 static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
@@ -313,7 +323,7 @@ static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
         printf("Your share is saved and checked, for version %" PRIu64 ".\n",
                s->receipt.version_id);
     }
-    if (s->is_ready && s->receipt.keep.code != STATUS_OK) {
+    if (s->is_ready && s->keeps_older) {
         printf("Keep your older shares ");
         ctl_print_text(stdout, s->receipt.keep.text);
         printf(".\n");
@@ -333,6 +343,7 @@ static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
 /* The looks since the cluster has changed. */
 struct streak {
     unsigned idle_count;
+    unsigned due_count; /* The idle_count at which the work is repeated. */
     unsigned retry_count;
 };
 
@@ -342,8 +353,12 @@ static bool count_idle(const struct sync *s, struct streak *streak) {
     streak->idle_count++;
     streak->retry_count = has_failed ? streak->retry_count + 1 : 0;
     /* The chain confirms a generation without a change here, so try after 1, 2, 4... looks. */
-    return has_failed || (s->is_ready && s->receipt.keep.code != STATUS_OK &&
-                          (streak->idle_count & (streak->idle_count - 1)) == 0);
+    const unsigned count = streak->idle_count;
+    const bool is_due = s->keeps_older && count >= streak->due_count;
+    if (is_due) {
+        streak->due_count = count + (count < RECHECK_LOOKS_MAX ? count : RECHECK_LOOKS_MAX);
+    }
+    return has_failed || is_due;
 }
 
 /* Works again whenever the cluster has changed, until nothing is in progress. */
@@ -353,6 +368,7 @@ static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
     struct streak streak = { 0 };
     const char *shown = NULL;
     while (awaited(s) != NULL && clock_mono_ms() < deadline_at_ms) {
+        warn_of_revoked(s); /* The wait may be interrupted. */
         if (shown != awaited(s) && !s->options.json) {
             shown = awaited(s);
             printf("Waiting for %s. You can interrupt this command, and repeat it later.\n", shown);
@@ -401,10 +417,7 @@ enum ctl_exit ctl_custodian_sync(const struct ctl_options *given, struct ctl_nod
         code = fetch_and_check(s);
         code = given->custodian.waits && code != CTL_USAGE ? wait_for_end(s, code) : code;
     }
-    if (s->keeps_revoked) {
-        ctl_warn("warning: your anchor keeps revoked code, because it has no other lasting entry. "
-                 "If that code is unsafe, remove it with `novakmsctl anchor remove`.");
-    }
+    warn_of_revoked(s);
     if (has_looked) {
         conclude(s);
         code = tell(s, code);
