@@ -158,8 +158,9 @@ def test_the_shipped_job_discovers_the_members(make_node, tmp_path):
 
 
 def test_guide(series):
-    """What the operators' guide names exists, and it names everything that there is."""
-    named = set(re.findall(r"nova_kms_\w+", monitoring.GUIDE.read_text()))
+    """Every metric that the manual names exists, and it names all of them."""
+    pages = "".join(path.read_text() for path in harness.ROOT.glob("docs/**/*.md"))
+    named = set(re.findall(r"nova_kms_\w+", pages))
     families = {re.sub(r"_(bucket|sum|count)$", "", name) for name in series}
     assert not named - families - set(series)
     assert not families - named
@@ -179,17 +180,9 @@ def test_guide_has_the_reasons():
     assert not missing
 
 
-def test_settings_page_matches_help():
-    """The page lists every setting of the node with its default, and no other."""
-    text = subprocess.check_output([harness.program("nova-kms"), "--help"], text=True,
-                                   timeout=harness.DEADLINE_S)
-    defaults = {}
-    for name, about in re.findall(r"^  (\w+)\n((?: {6}.*\n)+)", text, re.M):
-        default = re.search(r"Default: (\S+)\.$", about)
-        defaults[name] = default[1] if default else ""
-    assert len(defaults) > 30
-    page = (harness.ROOT / "docs/reference/settings.md").read_text()
-    assert dict(re.findall(r"^\| `(\w+)` \| (?:`([^`]+)`|not set)", page, re.M)) == defaults
+def test_the_generated_pages_are_current():
+    subprocess.run([harness.ROOT / "tools/internal/gen-reference", "--check",
+                    harness.program("nova-kms")], check=True, timeout=harness.DEADLINE_S)
 
 
 def test_security_page_warns_of_the_runtime_log():

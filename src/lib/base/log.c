@@ -106,6 +106,7 @@ static void emit(const char *line, size_t len) {
     }
     if (lost_count > 0) {
         char note[LINE_BYTES];
+        /* Event log.lost: Standard output did not accept `lines` lines. */
         size_t note_len = write_head(note, LOG_WARN, "log.lost");
         int n = snprintf(note + note_len, LINE_BYTES - note_len, "lines=%u", lost_count);
         note_len = end_line(note, note_len + (n > 0 ? (size_t)n : 0));

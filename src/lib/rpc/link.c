@@ -127,6 +127,7 @@ void link_arrive(void *arg) {
     struct rpc_worker *w = link->session.worker;
     struct rc rc = start_conn(link);
     if (rc.err != E_OK) {
+        /* Event rpc.conn: A connection closed with an error. */
         LOG_LIMITED(ERROR, "rpc.conn", "err=%s", err_name(rc.err));
         go_home(link);
         return;
@@ -203,6 +204,7 @@ void link_note_bad_frame(const struct link *link, const char *why) {
     if (link->session.has_wallet) {
         (void)wallet_format(&link->session.wallet, wallet);
     }
+    /* Event rpc.bad_frame: A connection sent a malformed frame. */
     LOG_LIMITED(WARN, "rpc.bad_frame", "wallet=%s why=\"%s\"", wallet, why);
     count_up(&link->session.worker->counters.bad_frame, 1);
 }

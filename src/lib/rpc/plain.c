@@ -77,6 +77,7 @@ static void start_conn(struct plain *plain, int fd) {
         rc = net_conn_init(&conn, &cfg);
     }
     if (rc.err != E_OK) {
+        /* Event http.accept: Accepting a connection on the plain port failed. */
         LOG_LIMITED(WARN, "http.accept", "err=%s", err_name(rc.err));
         free(visitor);
         return;

@@ -251,6 +251,7 @@ static void on_closed(struct net_conn *conn) {
         struct rc rc = OK;
         const char *why = net_conn_why(conn, &rc);
         count_handshake(pool, result_of(rc));
+        /* Event tls.handshake: A connection failed in the handshake. */
         LOG_LIMITED(DEBUG, "tls.handshake", "err=%s why=\"%s\"", err_name(rc.err), why);
     }
     if (conn->owner != NULL) {
@@ -333,6 +334,7 @@ static void on_retry(uv_timer_t *timer) {
 
 /* Out of descriptors or memory: the connection stays in the kernel's queue for a while. */
 static void pause_accepting(struct rpc_pool *pool, int error) {
+    /* Event net.accept: Accepting a connection on the TLS port failed. */
     LOG_LIMITED(WARN, "net.accept", "reason=\"%s\"", uv_strerror(uv_translate_sys_error(error)));
     (void)uv_poll_stop(&pool->listener);
     pool->is_listening = false;

@@ -68,6 +68,7 @@ static void close_loop(struct rpc_worker *w) {
     uv_close((uv_handle_t *)&w->flow.timer, NULL);
     uv_close((uv_handle_t *)&w->drain_timer, NULL);
     if (!net_thread_close(&w->thread)) {
+        /* Event net.worker: A worker thread exited with open connections. */
         LOG(WARN, "net.worker", "idx=%u handles of a service are still open", w->idx);
     }
 }

@@ -244,6 +244,8 @@ int node_main(int argc, char **argv, const char *version) {
         return NODE_EXIT_FAILED;
     }
     if (lowered[0] != '\0') {
+        /* Event node.store_limit: `MAX_STORE_BYTES` was lowered to fit the memory. See
+         * docs/reference/settings.md#memory. */
         log_line(config.is_store_bytes_set ? LOG_WARN : LOG_INFO, "node.store_limit",
                  "reason=\"%s\"", lowered);
     }

@@ -74,6 +74,8 @@ void node_watch_condition(struct node *node) {
     for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state.at[i].applies != ((node->degraded_mask >> i & 1U) != 0)) {
             node->degraded_mask ^= 1U << i;
+            /* Event node.degraded: A `cause` of degradation `applies`, or no longer does. See
+             * docs/operators/monitoring.md#a-degraded-node. */
             LOG(WARN, "node.degraded", "cause=%s applies=%s", state.at[i].cause,
                 state.at[i].applies ? "yes" : "no");
         }

@@ -65,6 +65,7 @@ static void reconnect(void *arg) {
     struct odyn_pool *pool = NULL;
     struct status why = { 0 };
     if (make_pool(node, &pool, &why).err != E_OK) {
+        /* Event web.renew: The HTTP API could not switch to the wallet that Odyn now reports. */
         LOG(ERROR, "web.renew", "reason=\"%s\"", why.text);
         return;
     }

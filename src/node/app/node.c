@@ -180,6 +180,7 @@ static void fit_keys(struct node *node) {
     size_t share_bytes = left_bytes / 2 / ((size_t)node->env.cfg->config->workers + 1);
     node->key_count = keys_apps_fit(share_bytes * 3 / 5, SERVICE_KEYS_PER_WORKER);
     if (node->key_count < SERVICE_KEYS_PER_WORKER) {
+        /* Event node.memory: `ulimit -l` allows fewer cached keys. */
         LOG(WARN, "node.memory",
             "locked_kib=%zu keys_per_worker=%" PRIu32
             " of=%u reason=\"the locked-memory limit is too low (ulimit -l)\"",
@@ -280,6 +281,7 @@ static RC make_server(struct node *node) {
     TRY(rpc_server_init(&node->env.server, &cfg));
     uint32_t conn_count_max = rpc_server_conn_count_max(node->env.server);
     if (conn_count_max < cfg.conn_count_max) {
+        /* Event node.connections: `ulimit -n` allows fewer connections than configured. */
         LOG(WARN, "node.connections",
             "max=%" PRIu32 " NODE_CONNECTIONS_MAX=%" PRIu32
             " reason=\"the file descriptor limit is too low (ulimit -n)\"",
@@ -316,6 +318,7 @@ static RC make_server(struct node *node) {
 
 static void drained_cb(uv_async_t *async) {
     struct node *node = async->data;
+    /* Event node.drained: The last connection has closed. */
     LOG(INFO, "node.drained", "uptime_ms=%" PRIu64, clock_mono_ms() - node->env.started_at_ms);
     uv_stop(&node->env.loop);
 }
@@ -360,6 +363,7 @@ static void drain_cb(uv_timer_t *timer) {
     if (!is_over && !(features_flush(&node->env) && is_handed_over(node))) {
         return;
     }
+    /* Event node.handed_over: Other members have the writes that only this node had. */
     LOG(INFO, "node.handed_over", "complete=%d spent_ms=%" PRIu64, (int)is_handed_over(node),
         spent_ms);
     drain_server(node);
@@ -375,6 +379,7 @@ static bool has_others(const struct node *node) {
 static void end_cb(void *ctx, int signum, bool is_again) {
     struct node *node = ctx;
     if (is_again) {
+        /* Event node.signal: A signal has started the shutdown. */
         LOG(WARN, "node.signal", "signal=%d name=%s second: stopping at once", signum,
             signals_name(signum));
         _exit(128 + signum);

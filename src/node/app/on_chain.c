@@ -117,6 +117,7 @@ static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     cluster_adopt(node->env.cluster, &adopted);
     service_status_set_master_hash(node->env.status, secret->hash);
     recovery_end_wait(recovery_of(&node->env));
+    /* Event bootstrap.secret: A master secret is in use. */
     LOG(INFO, "bootstrap.secret", "adopted replaced=%d new=%d", (int)secret->is_replaced,
         (int)adopted.is_new);
 }
@@ -202,6 +203,7 @@ static bool take_wallet(struct node *node, const struct wallet *wallet) {
     replica_set_wallet(node->replica, wallet);
     service_kv_unlock(node->kv, false);
     node->members_at_ms = 0; /* The member list must be filtered again for the new wallet. */
+    /* Event identity.wallet: The node's wallet. */
     LOG(INFO, "identity.wallet", "wallet=%s", wallet_format(wallet, text));
     return true;
 }
@@ -217,6 +219,7 @@ static bool take_url(struct node *node, const char *url) {
         return false;
     }
     memcpy(node->host, host, sizeof(node->host));
+    /* Event identity.url: The node's registered URL. */
     LOG(INFO, "identity.url", "url=%s", url);
     return true;
 }
@@ -309,6 +312,7 @@ RC node_on_chain_start(struct node *node) {
     char http[CONFIG_ADDRESS_TEXT_BYTES];
     struct config_address address = node->env.cfg->config->http_listen;
     address.port = rpc_server_plain_port(node->env.server);
+    /* Event node.start: The node starts. */
     LOG(INFO, "node.start", "version=%s http=%s build=%s", node->env.cfg->version,
         config_address_text(&address, http), config_build_name());
     TRY(legacy_start(node, &cfg.peers));

@@ -156,6 +156,8 @@ RC privileges_drop(const struct node_config *config, bool is_dev, struct status 
         return refused("prctl(PR_SET_NO_NEW_PRIVS)", why);
     }
     if (obstacle != NULL) {
+        /* Event node.privileges: The user and capabilities that remain after startup. A warning says why the node is
+         * still root. See docs/reference/security.md#privileges. */
         LOG(WARN, "node.privileges",
             "reason=\"the node remains root: %s; start it as another user\"", obstacle);
     }

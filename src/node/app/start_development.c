@@ -32,6 +32,7 @@ static RC run_dev(const struct node_args *args, const struct node_config *config
 
 int node_start(const struct node_args *args, struct node_config *config) {
     if (secret_harden_process().err != E_OK) {
+        /* Event node.harden: Memory cannot be locked. See docs/reference/settings.md#locked-memory. */
         LOG(WARN, "node.harden",
             "locked_kib_max=%zu: copies of keys in other memory could be swapped to disk; raise "
             "the "

@@ -121,6 +121,7 @@ static void retry_later(struct node *node) {
     uint32_t delay_ms = RETRY_MIN_MS << doublings;
     delay_ms = delay_ms < RETRY_MAX_MS ? delay_ms : RETRY_MAX_MS;
     node->renew_failure_count++;
+    /* Event tls.renew: The node has a new TLS credential, or could not create one. */
     LOG(WARN, "tls.renew", "failed reason=\"%s\" retry_ms=%u", node->renew_why.text, delay_ms);
     set_renew_timer(node, delay_ms);
 }

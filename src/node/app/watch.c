@@ -49,6 +49,7 @@ static void watch_clock(struct node *node) {
     uint64_t now_ms = clock_mono_ms();
     bool is_right = service_clock_check(&node->clock, now_ms, clock_unix_ms(), &step_ms);
     if (!is_right && is_step_confirmed(node)) {
+        /* Event clock.step: The node accepted the new time after a clock step. */
         LOG(WARN, "clock.step", "taken_over_ms=%" PRId64, service_clock_step_ms(&node->clock));
         service_clock_take_over(&node->clock, now_ms);
         node_tls_redate(node);
@@ -73,6 +74,7 @@ static void watch_failures(struct node *node) {
     struct registry_service_stats stats = { 0 };
     registry_service_stats(node->env.registry, &stats);
     if (stats.failed_count != node->registry_failed_count) {
+        /* Event registry.unreadable: Reads of the registry failed. */
         LOG_LIMITED(WARN, "registry.unreadable",
                     "failed_reads=%" PRIu64 " since_start=%" PRIu64 " reason=\"%s\"",
                     stats.failed_count - node->registry_failed_count, stats.failed_count,
@@ -191,6 +193,7 @@ static void log_ready(const struct node *node, const struct node_ready *ready) {
     char rpc[CONFIG_ADDRESS_TEXT_BYTES];
     char http[CONFIG_ADDRESS_TEXT_BYTES];
     char wallet[WALLET_TEXT_BYTES];
+    /* Event node.ready: The node serves for the first time. */
     LOG(INFO, "node.ready", "version=%s wallet=%s rpc=%s http=%s workers=%u build=%s",
         node->env.cfg->version, wallet_format(&ready->wallet, wallet),
         config_address_text(&ready->rpc, rpc), config_address_text(&ready->http, http),

@@ -80,6 +80,7 @@ static bool read_key(const struct peer_service *peer,
         char wallet[WALLET_TEXT_BYTES];
         status_set(why, STATUS_PERMISSION_DENIED,
                    "key_signature: the caller's wallet has not signed this key for this request");
+        /* Event secret.refused: The node refused to send the master secret. */
         LOG_LIMITED(WARN, "secret.refused", "to=%s reason=\"%s\"",
                     wallet_format(&ask->wallet, wallet), why->text);
         return false;

@@ -45,6 +45,8 @@ static void log_durability_reset(struct cluster *c) {
     replica_stats(c->cfg.shared->replica, &stats);
     service_kv_unlock(c->cfg.shared->kv, false);
     if (stats.durability_reset_count > c->durability_reset_count) {
+        /* Event replication.durability_reset: The node serves without the data of enough members. See
+         * docs/operators/runbooks/durability-reset.md. */
         LOG(WARN, "replication.durability_reset",
             "count=%" PRIu64 " reason=\"in service without the data of enough other members\" "
             "reachable=%u others=%u",
@@ -60,6 +62,8 @@ static void log_snapshot(struct cluster *c, bool is_complete) {
         (void)service_kv_lock(c->cfg.shared->kv);
         replica_stats(c->cfg.shared->replica, &stats);
         service_kv_unlock(c->cfg.shared->kv, false);
+        /* Event replication.snapshot: The node has all data: `records` new records out of `received`, in `us`
+         * microseconds. */
         LOG(INFO, "replication.snapshot", "records=%" PRIu64 " received=%" PRIu64 " us=%" PRIu64,
             stats.applied_count - c->snapshot_applied_count,
             stats.record_count - c->snapshot_record_count, clock_mono_us() - c->snapshot_at_us);
@@ -104,6 +108,7 @@ static void tell_node(struct cluster *c) {
     log_snapshot(c, is_complete);
     tell_reason(c, is_ready, &why);
     if (shared->is_data_held != NULL && atomic_exchange(shared->is_data_held, is_held) != is_held) {
+        /* Event replication.hold: The node starts or stops awaiting a restore. */
         LOG(WARN, "replication.hold", "data=%s", is_held ? "held" : "served");
     }
 }
@@ -158,6 +163,8 @@ static void log_summary(struct cluster *c) {
     if (stats.other_count > 0 && (stats.applied_count != last->applied_count ||
                                   stats.pull_failed_count != last->pull_failed_count ||
                                   stats.reachable_count != last->reachable_count)) {
+        /* Event replication.summary: `2/2 members pulled records=...`, once per sync interval in which something
+         * changed. */
         LOG(INFO, "replication.summary",
             "%u/%u members pulled records=%" PRIu64 " applied=%" PRIu64 " bytes=%" PRIu64
             " failed_pulls=%" PRIu64,
@@ -179,6 +186,8 @@ static void trim_shelf(struct cluster *c) {
     service_kv_stats(c->cfg.shared->kv, &stats);
     uint64_t dropped = shelf_trim(&c->shelf, stats.bytes < bytes_max ? bytes_max - stats.bytes : 0);
     if (dropped > 0) {
+        /* Event replication.former_data: The node dropped the data of a former secret. See
+         * docs/operators/runbooks/master-secret-changed.md. */
         LOG(WARN, "replication.former_data", "dropped bytes=%" PRIu64 " reason=\"no room\"",
             dropped);
     }

@@ -288,10 +288,12 @@ static RC fetch_any(struct fetching *f, const struct registry_members *members,
         count(f, rc.err == E_OK);
         (void)wallet_format(&f->member->wallet, wallet);
         if (rc.err == E_OK) {
+            /* Event secret.fetched: The node received the master secret from a member. */
             LOG(INFO, "secret.fetched", "from=%s", wallet);
             return OK;
         }
         status_complete(&f->why, rc);
+        /* Event secret.fetch: A member did not supply the master secret. */
         LOG_LIMITED(WARN, "secret.fetch", "failed from=%s reason=\"%s\"", wallet, f->why.text);
         /* A dead member's error must not hide what the node is waiting for. */
         if (why->reason != REASON_APPROVAL_REQUIRED) {

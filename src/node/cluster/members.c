@@ -88,6 +88,7 @@ static void open_channel(struct peer *peer) {
     };
     struct status why = { 0 };
     if (rpc_channel_init(&peer->channel, &cfg, &why).err != E_OK) {
+        /* Event replication.peer: A member is unreachable. */
         LOG_LIMITED(WARN, "replication.peer", "url=%s reason=\"%s\"", peer->url, why.text);
     }
 }
@@ -233,6 +234,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     const struct service_shared *shared = c->cfg.shared;
     struct listing listing;
     if (!list_members(c, wallet, members, &listing)) {
+        /* Event replication.members: The member list is unusable, and the previous list stays in effect. */
         LOG_LIMITED(ERROR, "replication.members", "count=%zu err=NOMEM", members->count);
         return; /* The previous list stays in use, and ages. */
     }

@@ -140,6 +140,7 @@ static void begin_again(struct cluster *c, const struct wallet *wallet, const ch
     struct rc rc = backup_horizon_raise(store, kept.last_hlc, now.unix_ms, &merged);
     (void)rc; /* Without the mark, a client that has read a kept record waits, and gets may_miss. */
     service_kv_unlock(shared->kv, true);
+    /* Event replication.reset: The node drops its data and fetches it again. */
     LOG(WARN, "replication.reset", "peer=%s reason=\"%s\" kept_records=%" PRIu64,
         wallet_format(wallet, text), why, kept.count);
 }
@@ -176,6 +177,7 @@ static bool begin(struct cluster_page *p) {
     case REPLICA_TAKE:
         return true;
     case REPLICA_DROP:
+        /* Event replication.drop: A member's response was discarded. */
         LOG_LIMITED(DEBUG, "replication.drop", "peer=%s reason=\"%s\"",
                     wallet_format(&p->wallet, text), why.text);
         return false;

@@ -206,6 +206,7 @@ static void settle(struct share *share, const struct share_question *ask,
         answer->why = (struct status){ .code = STATUS_OK };
     } else if (rc.err != E_NOT_FOUND) {
         /* Odyn's error goes to the local log, not to the requester. */
+        /* Event secret.seal: The master secret could not be encrypted for a member. */
         LOG_LIMITED(WARN, "secret.seal", "failed reason=\"%s\"",
                     answer->why.text[0] == '\0' ? err_text(rc.err) : answer->why.text);
         refuse(answer, STATUS_UNAVAILABLE,
@@ -227,6 +228,7 @@ static void note(struct share *share, const struct share_question *ask, const st
     }
     (void)pthread_mutex_unlock(&share->mutex);
     if (why->code == STATUS_OK) {
+        /* Event secret.given: The node sent the master secret to a member. */
         LOG(INFO, "secret.given", "to=%s", wallet);
     } else {
         LOG_LIMITED(WARN, "secret.refused", "to=%s reason=\"%s\"", wallet, why->text);

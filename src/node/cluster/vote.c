@@ -42,6 +42,7 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     bool has_response = in != NULL && cluster_response_fault(call->peer, in->state) == NULL;
     bool is_good = has_response && peer_vote_response_in(in, &check, &c->in, &response, &why);
     if (has_response && !is_good) {
+        /* Event replication.vote: A member's response to a vote was invalid. */
         LOG_LIMITED(WARN, "replication.vote", "url=%s reason=\"%s\"", call->peer->url, why.text);
     }
     /* The master secret may have changed since the request. */

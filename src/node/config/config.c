@@ -57,19 +57,21 @@ static const struct config_row common_rows[] = {
     { "LOG_LEVEL", CONFIG_LEVEL, FIELD(log_level), "INFO", 0, 0,
       "Lines below this level are not logged." },
     { "HELIOS_RPC_URL", CONFIG_URL, FIELD(helios_rpc_url), "http://127.0.0.1:18545", 0, 0,
-      "The JSON-RPC URL of Helios, the enclave's Ethereum light client." },
+      "The JSON-RPC URL of Helios, the enclave's Ethereum light client. A production build accepts "
+      "only loopback." },
     NUMBER("HELIOS_RPC_TIMEOUT_MS", helios_rpc_timeout_ms, "10000", 100, 60000,
            "How long one request to the light client may take. Raise it if the light client's "
            "upstream server is slow."),
     { "https_proxy", CONFIG_PROXY, FIELD(proxy), "", 0, 0,
       "The HTTP CONNECT proxy for connections to other nodes. If unset, HTTPS_PROXY is used. "
-      "Ignored with --dev." },
+      "Ignored with --dev, and never used for Helios or Odyn." },
     { "no_proxy", CONFIG_NO_PROXY, FIELD(proxy), "", 0, 0,
       "Hosts that bypass the proxy: domains (including their subdomains), addresses, ranges "
       "(10.0.0.0/8) or *. Append :PORT to match only one port. If unset, NO_PROXY is used. Ignored "
       "with --dev." },
     NUMBER("RATE_LIMIT_PER_MINUTE", rate_limit_per_minute, "60000", 0, 100000000,
-           "The number of calls that a wallet may make per minute. 0 disables the limit."),
+           "The number of calls that a wallet may make per minute. A batch is one call. 0 disables "
+           "the limit."),
     NUMBER("MAX_VALUE_SIZE", value_bytes_max, "1048576", 1, VALUE_BYTES_MAX,
            "The maximum size of a value, in bytes."),
     NUMBER("MAX_APP_STORAGE", app_bytes_max, "10485760", 64 * KIB, TIB,
@@ -78,10 +80,11 @@ static const struct config_row common_rows[] = {
            "The storage quota of all apps together, in bytes. The node lowers it to fit the memory "
            "of the machine or the control group; the default needs 3328 MiB."),
     NUMBER("MAX_TOMBSTONES_PER_APP", tombstones_per_app_max, "200000", 1, 100000000,
-           "The maximum number of tombstones (records of deleted keys) of one app. Further deletes "
-           "are refused."),
+           "The maximum number of tombstones (records of deleted keys) of one app. Beyond it, only "
+           "values with a TTL can be deleted."),
     NUMBER("TOMBSTONE_RETENTION_MS", tombstone_retention_ms, "86400000", 1000, 3650 * DAY_MS,
-           "The minimum time for which a tombstone is kept."),
+           "The minimum time for which a tombstone is kept. It must exceed "
+           "REGISTRY_CACHE_TTL_SECONDS."),
     NUMBER("MAX_CLOCK_SKEW_MS", clock_skew_max_ms, "5000", 100, 600000,
            "The largest difference between clocks, and the largest step of this node's clock, that "
            "the node tolerates."),
@@ -91,7 +94,8 @@ static const struct config_row common_rows[] = {
            "How long a call waits for this node to receive the writes that its caller has made or "
            "seen."),
     NUMBER("DRAIN_TIMEOUT_SECONDS", drain_timeout_s, "30", 0, 3600,
-           "How long calls in flight may take after SIGTERM."),
+           "How long calls in flight may take after SIGTERM. Keep it below your supervisor's wait "
+           "before SIGKILL."),
     NUMBER("REGISTRY_REFRESH_SECONDS", registry_refresh_s, "10", 1, 3600,
            "How often the node rereads the members and all wallets in use from the registry."),
     NUMBER("REGISTRY_CACHE_TTL_SECONDS", registry_cache_ttl_s, "180", 2, 86400,

@@ -99,6 +99,7 @@ static RC write_changes(struct dev_data *data, struct status *why) {
     data->written_ms = data->written_at_ms - began_ms;
     if (rc.err != E_OK) {
         status_complete(why, rc);
+        /* Event node.data: With `--dev`: what the data file contained, or why it was not read or saved. */
         LOG(ERROR, "node.data", "not written: %s", why->text);
     }
     return rc;

@@ -158,6 +158,7 @@ static RC open_key(struct identity_keyfile *keyfile, const char *path, struct st
         return identity_keyfile_create(keyfile, path, why);
     }
     if (rc.err == E_OK && why->text[0] != '\0') {
+        /* Event node.key: With `--dev`: a group can read a key file. */
         LOG(WARN, "node.key", "%s", why->text);
     }
     return rc;
@@ -333,6 +334,7 @@ static RC choose_secret(struct dev *dev, const struct node_config *config, struc
         return OK;
     }
     if (!dev->is_dir_given) {
+        /* Event node.secret: With `--dev`: where the master secret came from. */
         LOG(WARN, "node.secret", "random: keys change at the next start%s",
             "; --dir DIR or MASTER_SECRET_HEX keeps them");
         return random_bytes(secret->ptr, KDF_MASTER_BYTES);
@@ -360,6 +362,7 @@ static void watch_cb(uv_timer_t *timer) {
     char path[PATH_MAX];
     if (dev->node_json[0] != '\0' && is_missing(dev, "node.json", path) &&
         file_create(path, span_str(dev->node_json)).err == E_OK) {
+        /* Event node.files: With `--dev`: a file was removed while the node ran. */
         LOG(WARN, "node.files", "%s was removed, and is written again", path);
     }
     if (dev->keeps_secret && is_missing(dev, "master.key", path)) {

@@ -144,6 +144,7 @@ static RC load(const struct dev_generations *files, struct keys_ring *ring,
     rotation_note_chain(r, list);
     keys_rotation_unlock(ring, r);
     if (rc.err == E_OK && list->count > 0) {
+        /* Event rotation.loaded: With `--dev`: the node read its generations from its directory. */
         LOG(INFO, "rotation.loaded", "generation=%zu", list->count);
     }
     return rc;

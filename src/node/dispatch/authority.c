@@ -170,6 +170,7 @@ static void refuse_for(struct session *session, enum status_code code, enum stat
     char wallet[WALLET_TEXT_BYTES];
     struct status why = { 0 };
     status_set(&why, code, "wallet %s: %s", wallet_format(&session->caller.wallet, wallet), reason);
+    /* Event auth.refuse: A wallet was refused. */
     LOG_LIMITED(INFO, "auth.refuse", "wallet=%s code=%s reason=\"%s\"", wallet, status_name(code),
                 reason);
     why.reason = cause;
@@ -421,6 +422,7 @@ static bool check_tee_key(struct session *session, const struct rpc_call *call,
         char wallet[WALLET_TEXT_BYTES];
         session->unproven_app_id = caller->app_id;
         service_status_open_unproven(status, caller->app_id);
+        /* Event auth.tee_key: A client did not prove its enclave key. */
         LOG_LIMITED(DEBUG, "auth.tee_key", "wallet=%s app=%" PRIu64 " reason=\"%s\"",
                     wallet_format(&caller->wallet, wallet), caller->app_id, fault);
     }

@@ -22,8 +22,10 @@ void node_set_readiness(struct feature_env *env, enum readiness_check check, con
     }
     struct status why;
     if (service_readiness_reason(&env->readiness, &why)) {
+        /* Event node.serving: The node enters service. */
         LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, clock_mono_ms() - env->started_at_ms);
     } else {
+        /* Event node.unavailable: The node leaves service, for this `reason`. */
         LOG(WARN, "node.unavailable", "reason=\"%s\"", why.text);
     }
 }

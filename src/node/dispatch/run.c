@@ -69,6 +69,7 @@ static bool may_have_written(const struct run *run) {
 /* Logs the errors that only the node's operator can fix. */
 static void log_fault(const struct service_call *call) {
     if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
+        /* Event service.fault: A call failed because of an internal error. */
         LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
                     call->method, call->caller->app_id, status_name(call->why.code),
                     call->why.text);

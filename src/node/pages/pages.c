@@ -88,7 +88,24 @@ static json_t *signers_object(const struct service_signers *signers) {
     return object;
 }
 
-/* Returns "node" of /status: the fields of the platform's deployment guide, and more. */
+/* Fields of node in /status:
+ * - tee_wallet, tee_pubkey, node_url: the node's wallet, enclave key and URL
+ * - chain_id, kms_app_id: the chain and the KMS's app
+ * - is_operator: whether the registry lists the node as a member
+ * - service_available: whether the node serves
+ * - master_secret_initialized, master_secret_hash: whether the node has the master secret, and its hash
+ * - master_secret: `state` is `generated`, `synced` (from the member in `synced_from`) or `uninitialized`. It is
+ *   `generated` after a recovery too, so prefer `origin`
+ * - master_secret.origin: how the node got the secret in use: `generated` (by this process), `member`, `custodians`
+ *   or `takeover`; null without a secret and on a development node. The host can alter this page, so check the origin
+ *   with `doctor` (docs/operators/deployment.md#step-5-check-the-deployment)
+ * - master_secret.giver: for `member` and `takeover`, the wallet of the node that supplied the secret; otherwise null
+ * - former_master_secret_hashes: former secrets that the node keeps
+ *   (docs/operators/runbooks/master-secret-changed.md)
+ * - statement_signer: the address that signs statements about public keys of generation 0; null without the master
+ *   secret (docs/reference/named-keys.md#statements)
+ * - statement_signers: the signer of each generation that the node uses, as `{"0": "0x...", "1": "0x..."}`
+ * - writers: the id of the node's current incarnation, as a list of one */
 static json_t *node_object(const struct http_node *node, const struct service_snapshot *now) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     char wallet[WALLET_TEXT_BYTES];
@@ -114,6 +131,9 @@ static json_t *node_object(const struct http_node *node, const struct service_sn
                      "statement_signers", signers_object(&signers));
 }
 
+/* Fields of data_store in /status:
+ * - namespaces, total_keys, total_bytes, tombstones, conflicts: totals of the store, including the cluster's own
+ *   records, and those of named keys and secrets */
 static json_t *data_store_object(const struct service_snapshot *now) {
     return json_pack(
         "{s:I,s:I,s:I,s:I,s:I}", "namespaces", (json_int_t)now->store.namespace_count, "total_keys",
@@ -138,6 +158,14 @@ __attribute__((noinline)) static json_t *degraded_array(const struct http_node *
     return array;
 }
 
+/* Fields of /status:
+ * - status, reason: `healthy`, or `unavailable` and why
+ * - degraded: one entry for each `cause` for which calls fail or are about to, with the texts `detail`, `fails` and
+ *   `action` (docs/operators/monitoring.md#a-degraded-node)
+ * - version, uptime_seconds: the release, and the time since the start
+ * - takeover: null, or the progress of a takeover (docs/operators/takeover.md#progress)
+ * - approval: null unless approval is on
+ * - attestation: null on a development node */
 static void write_status(const struct http_node *node, const struct service_snapshot *now,
                          struct http_text *body) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);

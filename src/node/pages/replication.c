@@ -53,6 +53,16 @@ static void read_stats(const struct http_node *node, struct replica_stats *out, 
 
 /* ---- /status ---- */
 
+/* Fields of cluster.members in /status:
+ * - wallet, url: the member
+ * - reachable: whether the last pull from the member succeeded, and was recent
+ * - in_service: whether the member reports that it serves, while it is reachable
+ * - position: the position in the member's log
+ * - lag_records, lag_ms: how far this node is behind the member
+ * - heard_ms_ago: the time since the last contact
+ * - error: why the last pull failed
+ * - alarm: whether a record of the member is refused permanently, or data differs after a repair
+ *   (docs/operators/runbooks/data-differs.md) */
 static json_t *member_object(const struct http_node *node, const struct http_member *member) {
     const struct replica_view *view = &member->view;
     char wallet[WALLET_TEXT_BYTES];
@@ -109,6 +119,20 @@ static json_t *conditional_object(const struct http_node *node) {
     return json_pack("{s:b,s:s?}", "available", reason == NULL, "reason", reason);
 }
 
+/* Fields of cluster in /status:
+ * - kms_app_id, registry_address: the KMS's app, and the address of `KMSRegistry`
+ * - total_instances, unusable_instances: members in the registry, and active instances that are unverified or have
+ *   invalid entries
+ * - silent_instances: the `count` of silent instances, and the command to `stop` them
+ *   (docs/operators/cluster.md#silent-instances)
+ * - in_service: whether the node has the data of enough members to serve
+ * - seats, reachable: the number of voters, and how many of the other voters are reachable
+ * - no_quorum: why QUORUM writes are refused; empty otherwise
+ * - conditional_writes: whether they are `available`, and the `reason` if not
+ *   (docs/developers/conditional-writes.md#where-the-guarantee-ends)
+ * - durability_resets: durability resets since the start (docs/operators/runbooks/durability-reset.md)
+ * - resets: how often the node dropped its data since the start
+ * - members: one object for each other member */
 json_t *http_cluster_object(const struct http_node *node, const struct service_snapshot *now) {
     struct replica_stats stats;
     bool in_service = false;

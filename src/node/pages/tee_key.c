@@ -45,6 +45,11 @@ void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text 
     write_series(tee_key, "tee_key_unproven_connections_total", true, body);
 }
 
+/* Fields of tee_key in /status:
+ * - is_required: `NODE_REQUIRE_TEE_KEY`
+ * - runtime_scheme: the runtime's encryption scheme (docs/operators/runbooks/runtime-scheme.md)
+ * - unproven: the applications that did not prove their enclave key: `app_id` (a string), and `open` and `total`
+ *   connections (docs/operators/upgrade.md#require-the-enclave-key) */
 json_t *http_tee_key_object(const struct service_tee_key *tee_key) {
     static const char *const schemes[] = { [SERVICE_SCHEME_UNCHECKED] = "unchecked",
                                            [SERVICE_SCHEME_KNOWN] = "known",

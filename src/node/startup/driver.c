@@ -166,6 +166,8 @@ static void log_state(struct driver *driver) {
     enum bootstrap_state state = driver->bootstrap.state;
     if (state != driver->logged_state) {
         driver->logged_state = state;
+        /* Event bootstrap.state: The node enters a state of its startup. See
+         * docs/operators/troubleshooting.md#startup. */
         LOG(INFO, "bootstrap.state", "state=%s", bootstrap_state_name(state));
     }
 }
@@ -184,6 +186,7 @@ static const char *find_reason(const struct bootstrap *bootstrap, struct status 
 static void step(struct driver *driver, struct bootstrap_event *event) {
     struct bootstrap_actions actions;
     if (!event->is_tick && event->reason != NULL) {
+        /* Event bootstrap.task: A step of the startup failed. */
         LOG_LIMITED(WARN, "bootstrap.task", "failed task=%s reason=\"%s\"",
                     bootstrap_task_name(event->task), event->reason);
     }

@@ -117,6 +117,8 @@ static void check_scheme(struct tasks *tasks, const struct envelope_public *odyn
     const bool is_unknown = rc.err == E_BAD_AUTH || rc.err == E_MALFORMED || rc.err == E_INVALID;
     if (rc.err != E_OK) {
         status_complete(&why, rc);
+        /* Event identity.scheme: The runtime's encryption scheme is unknown, or could not be checked. See
+         * docs/operators/runbooks/runtime-scheme.md. */
         LOG(WARN, "identity.scheme", "%s reason=\"cannot decrypt a test message from Odyn: %s\"",
             is_unknown ? "unknown" : "unchecked", why.text);
     }
@@ -133,6 +135,7 @@ static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
     struct envelope_public key;
     struct rc rc = ask_identity(tasks, &out->wallet, &key);
     if (rc.err == E_BAD_AUTH) {
+        /* Event identity.changed: Odyn reports another wallet or key. */
         LOG(WARN, "identity.changed", "reason=\"%s\"", tasks->why.text);
         TRY(odyn_lease_open(&tasks->odyn, &tasks->why));
         tasks->scheme_attempt_count = 0;
@@ -288,6 +291,7 @@ static void read_owner(struct tasks *tasks) {
     struct rc rc = chain_read_owner(tasks->chain, &owner.signer.wallet, &why);
     if (rc.err != E_OK) {
         status_complete(&why, rc);
+        /* Event recovery.owner: The owner of `KMSRegistry` could not be read. */
         LOG_LIMITED(WARN, "recovery.owner", "unreadable reason=\"%s\"", why.text);
         return;
     }
@@ -327,6 +331,7 @@ static RC do_send(struct tasks *tasks, const struct bootstrap_action *action,
     TRY(hash_tx_send(&tasks->tx, &world, action, &tasks->why));
     *out = BOOTSTRAP_TX_SENT;
     const struct eip1559_tx *tx = &tasks->tx.tx;
+    /* Event bootstrap.tx: The transaction that sets the master secret's hash. */
     LOG(INFO, "bootstrap.tx", "nonce=%llu max_fee_wei=%llu resend=%d dearer=%d",
         (unsigned long long)tx->nonce, (unsigned long long)tx->max_fee_per_gas_wei,
         (int)action->is_resend, (int)action->raises_fee);

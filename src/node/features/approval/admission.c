@@ -100,6 +100,8 @@ void admission_add(struct admission *a, const struct wallet *wallet,
     bool is_new = approval_roll_add(&a->roll, wallet, &scope);
     (void)pthread_mutex_unlock(&a->mutex);
     if (is_new) {
+        /* Event approval.admitted: The node admitted a member to voting and replication. See
+         * docs/operators/approval.md#who-is-admitted. */
         LOG(INFO, "approval.admitted", "wallet=%s basis=%s", wallet_format(wallet, text), basis);
         audit_note(a->cfg.shared->audit, AUDIT_MEMBER_ADMITTED, wallet, "basis=%s", basis);
     }

@@ -39,6 +39,13 @@ static json_t *array_of(const struct admission_summary *summary, uint32_t count,
     return array;
 }
 
+/* Fields of approval in /status:
+ * - threshold: how many custodians must approve new code
+ * - admitted_count: the other listed members that this node admits
+ * - waiting_count, waiting: listed members that have proved other code; the `wallet` and `measurement` of the first
+ *   16
+ * - approval_count, approvals: measurements that some custodian approves; the `measurement`, number of `custodians`
+ *   and `approved_until` of the first 16 */
 json_t *http_approval_object(const struct feature_report *report) {
     struct admission *admission = report->state;
     struct admission_summary s;

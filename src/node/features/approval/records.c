@@ -215,6 +215,7 @@ void admission_record(const struct admission *a, const struct admission_view *vi
         rc = service_own_write(&own, &write, &stamp);
     }
     if (rc.err != E_OK) {
+        /* Event approval.record: The node could not store an admission. It retries every second. */
         LOG_LIMITED(WARN, "approval.record", "failed reason=\"%s\"", err_text(rc.err));
     }
 }

@@ -78,6 +78,7 @@ void admission_review(struct admission *admission, const struct wallet *self,
                              (struct span){ a->proof.incarnation, STORE_WRITER_BYTES });
     struct rc rc = admission_ledger_read(a, &r.view, &r.ledger);
     if (rc.err != E_OK) {
+        /* Event approval.review: The node could not read the approvals. It retries every second. */
         LOG_LIMITED(WARN, "approval.review", "failed reason=\"%s\"", err_text(rc.err));
         r.ledger.rules.count = 0;
     }

@@ -371,6 +371,8 @@ static void log_decision(const struct run *run) {
     char measurement[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
     const struct approval_decision *d = &run->decision;
     hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, measurement);
+    /* Event approval.decision: A custodian approved a measurement, or with `until=0` withdrew their approval. See
+     * docs/operators/approval.md. */
     LOG(INFO, "approval.decision", "custodian=%" PRIu32 " measurement=0x%s until=%" PRIu64,
         run->number, measurement, d->until_unix_s);
     audit_note(run->admission->cfg.shared->audit,
@@ -411,6 +413,8 @@ static enum service_outcome store_acceptance(struct run *run) {
         return rc.err == E_DENIED ? SERVICE_FAILED : fail(run, rc);
     }
     hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, hash);
+    /* Event approval.backup: A custodian accepted a backup on this node. See
+     * docs/operators/backup.md#accept-a-backup-of-a-retired-generation. */
     LOG(INFO, "approval.backup", "custodian=%" PRIu32 " hash=0x%s until=%" PRIu64, run->number,
         hash, d->until_unix_s);
     audit_note(run->admission->cfg.shared->audit, AUDIT_BACKUP_ACCEPTED, NULL,

@@ -72,6 +72,7 @@ static struct span fetch(struct attest_issuer *issuer, struct span nonce) {
     struct status why = { 0 };
     const struct rc rc = odyn_attest(issuer->odyn, nonce, &out, &why);
     if (rc.err != E_OK && rc.err != E_CLOSED) {
+        /* Event attestation.odyn: Odyn did not supply an attestation document. The node retries. */
         LOG_LIMITED(WARN, "attestation.odyn", "failed reason=\"%s\"", why.text);
     }
     return rc.err == E_OK ? writer_span(&out) : SPAN_EMPTY;

@@ -324,8 +324,11 @@ static void announce(const struct attest_members *m, const struct attest_result 
     hex_encode((struct span){ result->measurement, sizeof(result->measurement) }, measurement);
     if (result->state == ATTEST_VERIFIED) {
         /* Abbreviated, so that nothing in a healthy node's log looks like a secret. */
+        /* Event attestation.verified: The attestation document of a member or of the node itself passed its check. */
         LOG(INFO, "attestation.verified", "wallet=%s measurement=0x%.16s...", wallet, measurement);
     } else if (result->state == ATTEST_FAILED) {
+        /* Event attestation.failed: An attestation document failed its check. See
+         * docs/operators/runbooks/attestation-failed.md. */
         LOG_LIMITED(WARN, "attestation.failed", "wallet=%s step=%s reason=\"%s\"", wallet,
                     attestation_step_name(result->failed), result->reason);
     }

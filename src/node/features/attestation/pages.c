@@ -75,6 +75,9 @@ static void append_cb(void *ctx, const struct attest_result *result) {
     }
 }
 
+/* Fields of attestation in /status:
+ * - own, members: the checks of this node's document and of the other members': `tee_wallet`, `result`, and either
+ *   the verified `measurement` or the `failed_step` and `reason` (docs/reference/attestation.md#what-nodes-check) */
 json_t *http_attestation_object(const struct feature_report *report) {
     struct attest_members *members = members_of(report);
     if (members == NULL) {

@@ -284,6 +284,7 @@ static RC write_stream(struct audit_writer *writer, bool is_cluster_only) {
     }
     audit_batch_end(audit, &batch);
     if (rc.err != E_OK && rc.err != E_AGAIN) {
+        /* Event audit.unwritten: Audit events could not be written to the store. */
         LOG_LIMITED(WARN, "audit.unwritten", "reason=\"%s\"", err_text(rc.err));
     }
     return rc;

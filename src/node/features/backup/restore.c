@@ -316,6 +316,8 @@ static RC finish(struct restore_job *job, const struct backup_step *step, struct
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
     }
     const struct backup_tally *tally = backup_restorer_tally(job->restorer);
+    /* Event backup.restore: A restore began, finished, failed or was abandoned; or it used a deprecated signature, or
+     * renamed a wallet. */
     LOG(WARN, "backup.restore",
         "done records=%" PRIu64 " expired=%" PRIu64 " newer=%" PRIu64 " renamed=%" PRIu64
         " missing_chunks=%" PRIu64,

@@ -101,6 +101,7 @@ static enum service_outcome derive_address(struct service_call *call, const stru
         return service_fail_internal(call, ERR(NOMEM));
     }
     if (address->is_found) {
+        /* Event service.wallet_mismatch: A stored wallet address does not belong to its private key. */
         LOG_LIMITED(WARN, "service.wallet_mismatch",
                     "app=%" PRIu64 " reason=\"a stored address does not belong to its private key; "
                     "returning the key's address\"",

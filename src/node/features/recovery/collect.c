@@ -163,6 +163,7 @@ static void log_given(const struct recovery *r, uint32_t number, uint32_t genera
                    generation);
     }
     if (number != SHARE_SETS_UNLISTED || given->is_recovered) {
+        /* Event recovery.given: A share arrived. */
         LOG(WARN, "recovery.given",
             "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32
             " joined=%d generation=%" PRIu32,
@@ -212,6 +213,7 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
     uint32_t bit = submission->number == SHARE_SETS_UNLISTED ? 0 : 1U << (submission->number - 1);
     if (!check_submission(r, submission, &text, why)) {
         r->refused |= bit & ~r->submitted;
+        /* Event recovery.refused: A share was refused. */
         LOG_LIMITED(WARN, "recovery.refused", "custodian=%" PRIu32 " reason=\"%s\"",
                     submission->number, why->text);
         return false;
@@ -281,6 +283,7 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
         status_lead(why, "this node is not ready for data yet, try again in a few seconds: ");
     } else {
         audit_note(shared->audit, AUDIT_DATA_RESUMED, NULL, "reason=\"%s\"", reason);
+        /* Event recovery.resumed: The owner resumed without a backup. */
         LOG(WARN, "recovery.resumed", "reason=\"%s\"", reason);
         if (r->cfg.changed != NULL) {
             r->cfg.changed(r->cfg.ctx);

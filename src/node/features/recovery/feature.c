@@ -29,6 +29,7 @@ static RC init_cb(struct feature_env *env, void **state) {
 
 static RC start_cb(struct feature_env *env, void *state) {
     if (env->cfg->is_on_chain && !recovery_has_custodians(state)) {
+        /* Event recovery.no_custodians: At startup: the build has no custodians. */
         LOG(WARN, "recovery.no_custodians",
             "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
             "backup can be restored; see docs/operators/deployment.md\"");

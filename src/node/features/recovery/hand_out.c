@@ -270,6 +270,7 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proven *p
     }
     audit_note(recovery->cfg.shared->audit, AUDIT_SHARE_CONFIRMED, NULL,
                "custodian=%" PRIu32 " generation=%" PRIu32, proof->number, marks.generation);
+    /* Event recovery.fetched: A custodian proved that they can decrypt their share. */
     LOG(INFO, "recovery.fetched", "custodian=%" PRIu32 " generation=%" PRIu32, proof->number,
         marks.generation);
     return true;

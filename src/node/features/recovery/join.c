@@ -37,6 +37,7 @@ static uint32_t find_doubtful(const struct recovery *r) {
 static void log_wrong(uint32_t wrong) {
     for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
         if ((wrong >> i & 1U) != 0) {
+            /* Event recovery.wrong: A share does not match the others. */
             LOG(WARN, "recovery.wrong", "custodian=%" PRIu32, i + 1);
         }
     }
@@ -120,6 +121,8 @@ static RC use(struct recovery *r, const uint8_t *hash, const struct generation_l
         rc = recovery_unwrap(r, source, lineage, secret);
     }
     if (rc.err == E_DENIED) {
+        /* Event rotation.refused: The node refused a generation that custodians supplied. See
+         * docs/operators/runbooks/generations.md. */
         LOG_LIMITED(WARN, "rotation.refused", "source=%s", adoption_source_name(source));
     }
     if (rc.err == E_OK && needs_root) {

@@ -30,6 +30,12 @@ static json_t *custodian_object(const struct recovery_view *view, uint32_t idx) 
                      "was_wrong", (int)has(view->wrong, idx));
 }
 
+/* Fields of recovery in /status:
+ * - needed: the threshold of custodians; 0 means that the cluster cannot be recovered
+ * - custodians: each custodian's `number`, `name`, `recipient`, `has_fetched`, `has_given` and `was_wrong`
+ * - is_waiting, collector, given: whether the node waits for shares, which node collects them, and how many have
+ *   arrived
+ * - is_data_held, hold_id: whether the node awaits a restore, and the id of that loss of data */
 json_t *http_recovery_object(const struct feature_report *report) {
     struct recovery_view view;
     recovery_view(report->state, report->now_ms, &view);

@@ -164,6 +164,7 @@ static void choose(struct recovery *r, const struct recovery_round *round) {
     r->is_collector = chosen == &candidates[0];
     if (is_other) {
         char text[WALLET_TEXT_BYTES];
+        /* Event recovery.collector: No node has the master secret; the event names the collector. */
         LOG(WARN, "recovery.collector", "wallet=%s is_this_node=%d",
             wallet_format(&r->collector, text), (int)r->is_collector);
     }

@@ -86,6 +86,7 @@ static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t
     const struct rc rc = check_recent(self, &doubt);
     if (rc.err != E_OK) {
         status_complete(&doubt, rc);
+        /* Event rotation.undated: The node cannot tell that its view of the generations is recent. */
         LOG_LIMITED(WARN, "rotation.undated", "reason=\"%s\"", doubt.text);
         fresh_until_ms = 0;
     }
@@ -116,6 +117,7 @@ static void locked_read(struct rotator *self) {
                     wallet_format(&self->cfg.shared->kms_generations, contract));
     }
     if (rc.err != E_OK && !self->is_stopping) {
+        /* Event rotation.contract: `KMSGenerations` could not be read. See docs/operators/runbooks/generations.md. */
         LOG_LIMITED(WARN, "rotation.contract", "reason=\"%s\"", why.text);
     }
     self->failure = why;
@@ -269,6 +271,7 @@ static RC locked_prepare(struct rotator *self, const struct rotator_order *order
     const struct rc rc = draw_secret(self, &secret, why);
     (void)pthread_mutex_lock(&self->mutex);
     if (rc.err != E_OK) {
+        /* Event rotation.random: Odyn supplied no random bytes for a new generation. */
         LOG_LIMITED(WARN, "rotation.random", "reason=\"%s\"",
                     why->text[0] == '\0' ? err_text(rc.err) : why->text);
         return FAIL(why, UNAVAILABLE, "this node's Odyn did not supply random bytes");
@@ -305,6 +308,7 @@ static void locked_note_progress(struct rotator *self) {
     keys_rotation_unlock(self->cfg.shared->keys, r);
     if (is_ready && !generation_hash_equal(self->logged.ready, entry->hash)) {
         memcpy(self->logged.ready, entry->hash, sizeof(self->logged.ready));
+        /* Event rotation.ready: All voters hold the pending generation, and enough custodians have fetched its shares. */
         LOG(INFO, "rotation.ready", "generation=%" PRIu32, entry->number);
     }
 }

@@ -77,6 +77,7 @@ void rotator_take_report(struct rotator *self, const struct cluster_report *repo
     } else if (report->response != NULL) {
         char wallet[WALLET_TEXT_BYTES];
         memset(&fresh->report, 0, sizeof(fresh->report));
+        /* Event rotation.report: A member's list of generations is invalid. */
         LOG_LIMITED(WARN, "rotation.report", "from=%s reason=\"%s\"",
                     wallet_format(&report->wallet, wallet), why.text);
     }
@@ -210,9 +211,11 @@ void rotator_locked_fetch(struct rotator *self) {
     self->has_news = true;
     (void)wallet_format(&giver->wallet, wallet);
     if (rc.err == E_OK) {
+        /* Event rotation.fetched: The node received a generation from a member. */
         LOG(INFO, "rotation.fetched", "generation=%" PRIu32 " from=%s", wanted.number, wallet);
     } else if (!self->is_stopping) {
         status_complete(&why, rc);
+        /* Event rotation.fetch: A member did not supply a generation. */
         LOG_LIMITED(WARN, "rotation.fetch", "failed generation=%" PRIu32 " from=%s reason=\"%s\"",
                     wanted.number, wallet, why.text);
     }

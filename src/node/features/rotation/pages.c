@@ -32,6 +32,15 @@ static json_t *pending_object(const struct rotator_view *view) {
                      (json_int_t)progress->fetched_count);
 }
 
+/* Fields of rotation in /status:
+ * - contract, entries: the address of `KMSGenerations`, and the number of its confirmed entries
+ * - generation, generation_hash: the newest generation in use
+ * - is_complete: false while the node does not serve because it may lack a generation
+ * - pinned_hash: the build's pinned generation, or null (docs/operators/rotation.md#pin-a-generation)
+ * - missing, detached: the lowest such generation, or null (docs/operators/runbooks/generations.md)
+ * - error: why the last read of the contract failed, or null
+ * - pending: null, or the prepared `generation` with `is_ready`, `is_on_chain`, `voters`, `voters_holding`, the
+ *   custodians' `threshold`, and `shares_fetched` */
 json_t *http_rotation_object(const struct feature_report *report) {
     struct rotator *rotator = report->state;
     struct rotator_view view;

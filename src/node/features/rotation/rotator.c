@@ -61,16 +61,21 @@ void rotator_audit(const struct rotator *self, enum audit_kind kind, const struc
 
 static void log_changes(struct rotator *self, const struct summary *now) {
     if (now->newest > self->logged.newest) {
+        /* Event rotation.switched: The node began to use a generation. */
         LOG(INFO, "rotation.switched", "generation=%" PRIu32, now->newest);
         audit_note(self->cfg.shared->audit, AUDIT_ROTATION_SWITCHED, NULL, "generation=%" PRIu32,
                    now->newest);
     }
     if (now->missing != 0 && now->missing != self->logged.missing) {
+        /* Event rotation.missing: The chain lists a generation whose secret the node lacks. See
+         * docs/operators/runbooks/generations.md. */
         LOG(WARN, "rotation.missing",
             "generation=%" PRIu32 " reason=\"the chain lists it, and this node lacks its secret\"",
             now->missing);
     }
     if (now->detached != 0 && now->detached != self->logged.detached) {
+        /* Event rotation.detached: A recovery would not bring back a generation in use. See
+         * docs/operators/runbooks/generations.md. */
         LOG(ERROR, "rotation.detached",
             "generation=%" PRIu32
             " reason=\"it is in use, but the chain and the newest shares would not recover it\"",
@@ -192,6 +197,7 @@ RC rotator_locked_prepare(struct rotator *self, const struct rotator_order *orde
     }
     keys_rotation_unlock(self->cfg.shared->keys, r);
     if (entry.number != 0) {
+        /* Event rotation.prepared: The node created the secret of a new generation. */
         LOG(INFO, "rotation.prepared", "generation=%" PRIu32, entry.number);
         rotator_audit(self, AUDIT_ROTATION_PREPARED, &order->delegate, entry.number, entry.hash);
     }

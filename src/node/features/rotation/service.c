@@ -202,6 +202,7 @@ static RC locked_abandon(struct request *q, const struct rotation_claim_entry *e
     if (rc.err == E_INVALID) {
         q->why.code = STATUS_FAILED_PRECONDITION;
     } else if (rc.err == E_OK && !is_repeated) {
+        /* Event rotation.abandoned: The owner gave up a prepared generation. */
         LOG(INFO, "rotation.abandoned", "generation=%" PRIu32, entry->number);
         rotator_audit(q->self, AUDIT_ROTATION_ABANDONED, &q->delegate, entry->number, entry->hash);
     }
@@ -250,6 +251,7 @@ static RC locked_skip(struct request *q, const struct rotation_claim *claim) {
     keys_rotation_unlock(q->self->cfg.shared->keys, r);
     for (size_t i = 0; i < claim->entry_count; i++) {
         if ((skipped >> i & 1U) != 0) {
+            /* Event rotation.skipped: The owner skipped an entry on chain. */
             LOG(WARN, "rotation.skipped", "generation=%" PRIu32, claim->entries[i].number);
             rotator_audit(q->self, AUDIT_ROTATION_SKIPPED, &q->delegate, claim->entries[i].number,
                           claim->entries[i].hash);

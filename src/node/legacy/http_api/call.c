@@ -67,6 +67,7 @@ static void fail_at_odyn(struct http_api_call *call, struct rc rc, const struct 
                                 : rc.err == E_QUOTA ? PLATFORM_FAULT_BUSY
                                 : rc.err == E_NOMEM ? PLATFORM_FAULT_NO_MEMORY
                                                     : PLATFORM_FAULT_ENCLAVE;
+    /* Event nova.odyn: A call to Odyn for the HTTP API failed. */
     LOG_LIMITED(INFO, "nova.odyn", "app=%" PRIu64 " err=%s reason=\"%s\"", call->who.app_id,
                 err_name(rc.err), why == NULL ? "" : why->text);
     http_api_call_fail(call, fault, NULL);

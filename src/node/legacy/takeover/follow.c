@@ -110,12 +110,14 @@ void takeover_follow(struct takeover *t, struct takeover_watched *watched, bool 
         answer.is_whole = rc.err == E_OK;
         if (!answer.is_whole) {
             status_complete(&why, rc);
+            /* Event takeover.snapshot: A Python or Rust node sent no valid snapshot. */
             LOG_LIMITED(WARN, "takeover.snapshot", "wallet=%s reason=\"%s\"", wallet, why.text);
         }
     }
     answer.is_safe = is_safe(t);
     takeover_progress_answer(&watched->progress, &answer, clock_mono_ms());
     if (member->phase != watched->progress.phase || (answer.is_whole && !member->is_current)) {
+        /* Event takeover.member: A Python or Rust node changed its state. */
         LOG(INFO, "takeover.member", "wallet=%s state=%s records=%" PRIu64, wallet,
             takeover_phase_name(watched->progress.phase), member->record_count);
     }

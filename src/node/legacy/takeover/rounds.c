@@ -176,6 +176,7 @@ static void probe(struct takeover *t, const struct auth_instance *self, const st
 static void log_findings(const struct takeover_findings *findings) {
     for (size_t i = 0; i < findings->count; i++) {
         const struct takeover_finding *row = &findings->at[i];
+        /* Event takeover.record: Records of an application were lost or renamed. */
         LOG(WARN, "takeover.record", "app=%" PRIu64 " reason=%s records=%" PRIu32, row->app_id,
             takeover_reason_name(row->reason), row->record_count);
     }
@@ -192,6 +193,7 @@ static RC settle(struct takeover_rounds *r, struct status *why) {
         log_findings(&r->book.at[i].findings);
     }
     log_findings(&settled.findings);
+    /* Event takeover.end: The takeover finished, or a step failed and is retried. */
     LOG(INFO, "takeover.end", "records=%" PRIu64 " unusable=%" PRIu64 " lost_nodes=%" PRIu64,
         settled.record_count, r->book.loss.record_count, r->book.loss.node_count);
     return OK;
@@ -258,6 +260,7 @@ static RC lead(struct takeover *t, const char *note, struct status *why) {
     if (takeover_loss_is_open(&r->book.loss) &&
         !span_equal((struct span){ former.id, sizeof(former.id) },
                     (struct span){ r->book.loss.id, sizeof(former.id) })) {
+        /* Event takeover.loss: A loss awaits acceptance, or was accepted. */
         LOG(WARN, "takeover.loss", "records=%" PRIu64 " nodes=%" PRIu64, r->book.loss.record_count,
             r->book.loss.node_count);
     }

@@ -172,6 +172,7 @@ static RC fetch_from_old_node(struct takeover *t, const struct registry_members 
         if (rc.err == E_OK) {
             bool is_only = is_first(t, members, self);
             note_taken(t, wanted->bytes, member, is_only);
+            /* Event takeover.secret: A Python or Rust node sent the master secret. */
             LOG(INFO, "takeover.secret", "from=%s first=%d", wallet, (int)is_only);
         } else {
             status_lead(why, "old node %s: ", wallet);
