@@ -38,7 +38,7 @@ from devnet_ways import Platform  # noqa: E402
 
 Options = argparse.Namespace
 Do = Callable[[Devnet, Options], None]  # What a command does.
-SIGNALS: list[int] = []  # Those received. Python drops an exception that a handler raises in a finalizer.
+SIGNALS: list[int] = []  # Those received. Python drops an exception raised in a finalizer.
 
 
 # --- commands -------------------------------------------------------------------------------------
@@ -353,7 +353,7 @@ def parse(arguments: list[str]) -> Options:
 
 def interrupt(number: int, _: object) -> None:
     SIGNALS.append(number)
-    raise KeyboardInterrupt if number == signal.SIGINT else SystemExit(0)
+    raise KeyboardInterrupt() if number == signal.SIGINT else SystemExit(0)
 
 
 def main() -> None:
