@@ -46,8 +46,8 @@ static RC explain_refusal(const struct status *said, struct status *why) {
     char text[SAID_BYTES];
     if (said->code == STATUS_UNIMPLEMENTED) {
         return FAIL(why, BAD_AUTH,
-                    "it is too old to prove the application file's signer; the cluster needs a "
-                    "release after 0.3.0");
+                    "it is too old to prove the application file's signer; the cluster needs "
+                    "release 0.4.0 or later");
     }
     /* A server that has proved nothing must not make the application think that a key is missing. */
     status_set(why, said->code == STATUS_PERMISSION_DENIED ? said->code : STATUS_UNAVAILABLE,

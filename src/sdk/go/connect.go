@@ -56,7 +56,7 @@ func ConnectAt(ctx context.Context, path string) (*ConnectedClient, error) {
 	if err != nil {
 		client.Close()
 		if failure, ok := err.(*Error); ok && failure.Code == codes.Unimplemented {
-			failure.Message = "novakms-agent is too old for Connect: upgrade it to a version after 0.3.0, " +
+			failure.Message = "novakms-agent is too old for Connect: upgrade it to 0.4.0 or later, " +
 				"and start it with --app FILE"
 		}
 		return nil, err

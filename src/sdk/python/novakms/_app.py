@@ -35,5 +35,5 @@ def get_defaults() -> Call[Defaults]:
 def explain(error: BaseException) -> None:
     """Raises a clearer error if get_defaults failed because the agent lacks the method."""
     if isinstance(error, Error) and error.code == Code.UNIMPLEMENTED:
-        raise error_of(Code.UNIMPLEMENTED, "novakms-agent is too old for connect(): upgrade it to a "
-                       "version after 0.3.0, and start it with --app FILE") from None
+        raise error_of(Code.UNIMPLEMENTED, "novakms-agent is too old for connect(): upgrade it to "
+                       "0.4.0 or later, and start it with --app FILE") from None

@@ -242,7 +242,7 @@ export class Client extends KeyClient {
       if (!(error instanceof KmsError && error.code === "UNIMPLEMENTED")) throw error;
       throw new KmsError(
         "UNIMPLEMENTED",
-        "novakms-agent is too old for connect(): upgrade it to a version after 0.3.0, and start it with --app FILE",
+        "novakms-agent is too old for connect(): upgrade it to 0.4.0 or later, and start it with --app FILE",
       );
     }
   }

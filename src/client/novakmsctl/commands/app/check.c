@@ -263,7 +263,7 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
     }
     if (c->signers.old_count == c->signers.node_count) {
         add_problem(c, NULL,
-                    "no node can prove the signer. The cluster needs a release after 0.3.0.");
+                    "no node can prove the signer. The cluster needs release 0.4.0 or later.");
     }
     if (file->signer_generation < c->signers.newest) {
         add_problem(c, NULL,

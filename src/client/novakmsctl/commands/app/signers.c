@@ -123,7 +123,7 @@ static enum ctl_exit compare_node(const struct ctl_node *node, const struct ctl_
                                   const struct ctl_signers *signers) {
     struct ctl_signers own;
     if (!read_signers(ctl_node_status(node), &own)) {
-        ctl_complain("%s reports no signer; upgrade it to a release after 0.3.0.", node->server);
+        ctl_complain("%s reports no signer; upgrade it to release 0.4.0 or later.", node->server);
         return CTL_OTHER;
     }
     bool is_same = span_equal(span_of(ctl_node_status(node)->master_secret_hash),
@@ -174,7 +174,7 @@ static enum ctl_exit compare_nodes(struct ctl_nodes *nodes, const struct ctl_nod
         if (is_too_old(nodes, node)) {
             out->old_count++;
             ctl_warn("warning: %s is too old to prove the signer, so the application will not use "
-                     "it. It needs a release after 0.3.0.",
+                     "it. It needs release 0.4.0 or later.",
                      node->server);
         }
     }
