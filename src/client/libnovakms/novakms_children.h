@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Child keys: one key for each user, without a record. docs/developers/child-keys.md is the guide.
+/* Child keys: one key for each user, without a record. docs/developers/named-keys.md#a-wallet-for-each-user is the guide.
  *
  * The calls of novakms_keys.h that use or describe a key also accept NAME#CONTEXT as its name. A child shares the
  * type, versions, disables and visibility of NAME. A context has printable ASCII characters except space, : and #.

@@ -2,7 +2,7 @@
 /* Conditional writes and linearizable reads. Each key is a register, and a majority of the voters
  * decides its next value by Paxos, as in CASPaxos. Undecided proposals stay in this module. A
  * decided value becomes an ordinary record in the store and spreads by replication.
- * docs/developers/conditional-writes.md has the protocol and the argument for its safety.
+ * docs/reference/consensus.md has the protocol and the argument for its safety.
  *
  * This header is for callers; consensus/exchange.h is for the code that carries messages between
  * nodes. Pure: no I/O, clock, randomness or threads. One lock guards this module, the store and the

@@ -129,7 +129,7 @@ static json_t *conditional_object(const struct http_node *node) {
  * - seats, reachable: the number of voters, and how many of the other voters are reachable
  * - no_quorum: why QUORUM writes are refused; empty otherwise
  * - conditional_writes: whether they are `available`, and the `reason` if not
- *   (docs/developers/conditional-writes.md#where-the-guarantee-ends)
+ *   (docs/developers/store.md#where-the-guarantee-ends)
  * - durability_resets: durability resets since the start (docs/operators/runbooks/durability-reset.md)
  * - resets: how often the node dropped its data since the start
  * - members: one object for each other member */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The file in which one user keeps what they have decided about one cluster: the anchor, which lists the
  * code measurements that they accept, and whether the cluster has required approval
- * (docs/operators/anchor.md). Functions that return false have printed an error. One thread; several
+ * (docs/operators/custodian.md#your-anchor). Functions that return false have printed an error. One thread; several
  * processes may use a file at once. */
 #pragma once
 

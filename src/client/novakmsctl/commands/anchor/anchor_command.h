@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The anchor command (docs/operators/anchor.md). One thread. */
+/* The anchor command (docs/operators/custodian.md#your-anchor). One thread. */
 #pragma once
 
 #include "novakmsctl/common/options.h"

@@ -46,7 +46,7 @@ static const struct {
     [NO_PENDING] = { "no_pending", "The folder lacks the share that a rotation has prepared.",
                      FETCH "." },
     [CODE] = { "code", "The share would not be given to the code that runs now.",
-               "Update your anchor from your own records; see docs/operators/anchor.md." },
+               "Update your anchor from your own records; see docs/operators/custodian.md." },
     [LAPSES] = { "anchor_lapses", "Your anchor's entry for the running code will lapse.",
                  "Run `novakmsctl custodian sync`." },
     [THRESHOLD] = { "threshold", "Fewer custodians than the threshold have fetched this share.",
