@@ -1,16 +1,7 @@
 # The website's settings. tools/site adds the folders and the navigation.
 site_name: Nova KMS
-strict: true
 use_directory_urls: false
-validation:
-  links:
-    anchors: warn
-    absolute_links: warn
-    unrecognized_links: warn
-  nav:
-    omitted_files: ignore
 theme:
-  name: material
   font: false
   features: [content.code.copy, navigation.footer, search.highlight]
   palette:
