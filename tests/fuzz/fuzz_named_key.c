@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The two hostile inputs of named keys: a ciphertext, and a statement's file. */
+/* The hostile inputs of named keys: a ciphertext, a MAC, and a statement's file. */
 #include <stdlib.h>
 
 #include "crypto/named_key.h"
@@ -54,6 +54,10 @@ static void fuzz_statement(struct span input) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    uint32_t version = 0;
+    if (named_key_read_mac((struct span){ data, size }, &version).err == E_OK) {
+        ASSERT(size == NAMED_KEY_MAC_BYTES && version >= 1 && version <= NAMED_KEY_VERSION_MAX);
+    }
     fuzz_ciphertext((struct span){ data, size });
     fuzz_statement((struct span){ data, size });
     return 0;

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 import harness
 
-TYPES = {"xaes-256-gcm": 1, "secp256k1": 2, "ed25519": 3, "p256": 4, "age": 5}
+TYPES = {"xaes-256-gcm": 1, "secp256k1": 2, "ed25519": 3, "p256": 4, "age": 5, "hmac-sha256": 6}
 DIGEST = bytes(range(32))
 PIPELINE = 100
 GROWTH_KIB_MAX = 1024

@@ -54,7 +54,8 @@ def test_bench_reports_newcomers_and_another_node(tmp_path):
 
 def test_bench_reports_named_keys(tmp_path):
     figures = bench(tmp_path, "named signers")
-    assert list(figures["named"]) == ["xaes-256-gcm", "secp256k1", "ed25519", "p256"]
+    assert list(figures["named"]) == ["xaes-256-gcm", "secp256k1", "ed25519", "p256", "schnorr",
+                                      "taproot", "hmac-sha256"]
     for row in figures["named"].values():
         assert row["ratio"] == pytest.approx(row["server_cpu_us"] / row["base_cpu_us"])
         child = row["child"]

@@ -74,6 +74,17 @@ def test_a_new_key_or_version_works_at_once_on_every_node(cluster: Cluster, conn
     assert [cluster.page(number)["data_store"]["namespaces"] for number in cluster.numbers] == [1] * 3
 
 
+def test_a_mac_of_any_version_verifies_at_once_on_every_node(conns: list[Conn]) -> None:
+    call(conns[0], "CreateKey", "hooks", type="KEY_TYPE_HMAC_SHA256")
+    macs: list[bytes] = []
+    for turn in range(3):
+        first, second, third = (conns[(turn + n) % 3] for n in range(3))
+        macs.append(call(first, "ComputeMac", "hooks#a", version=turn + 1, message=b"text").mac)
+        rotate(second, "hooks", turn + 1)
+        for version, mac in enumerate(macs, 1):
+            assert call(third, "VerifyMac", "hooks#a", message=b"text", mac=mac).version == version
+
+
 def race(conns: list[Conn], method: str, fields: Callable[[int], dict[str, Any]]) -> list[Any]:
     """Sends a call to every node before reading any response."""
     sent = [conn.send_call("KeyService/" + method, **fields(n)) for n, conn in enumerate(conns)]

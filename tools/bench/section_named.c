@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The server CPU of calls with named keys, at 50 connections. Encrypt is compared with Get. A signature is
+/* The server CPU of calls with named keys, at 50 connections. Encrypt and a MAC are compared with Get. A signature is
  * compared with Derive plus the signing function alone, which this process runs. A call with a new child key
  * is compared with the same call with its cached parent. All take turns in each round. */
 #include <stdio.h>
@@ -12,7 +12,21 @@
 
 #define KEY_COUNT 1000
 
-/* The figures of one key type, one for each round, in microseconds. */
+static const struct subject {
+    const char *name;
+    enum workload_kind kind;
+    enum named_key_type type;
+} subjects[] = {
+    { "xaes-256-gcm", WORKLOAD_ENCRYPT, NAMED_KEY_XAES_256_GCM },
+    { "secp256k1", WORKLOAD_SIGN, NAMED_KEY_SECP256K1 },
+    { "ed25519", WORKLOAD_SIGN, NAMED_KEY_ED25519 },
+    { "p256", WORKLOAD_SIGN, NAMED_KEY_P256 },
+    { "schnorr", WORKLOAD_SCHNORR, NAMED_KEY_SECP256K1 },
+    { "taproot", WORKLOAD_TAPROOT, NAMED_KEY_SECP256K1 },
+    { "hmac-sha256", WORKLOAD_MAC, NAMED_KEY_HMAC_SHA256 },
+};
+
+/* The figures of one subject, one for each round, in microseconds. */
 struct row {
     double call_us[BENCH_ROUNDS_MAX];
     double child_us[BENCH_ROUNDS_MAX];
@@ -40,7 +54,17 @@ static RC measure_call(const struct load_cfg *load, struct workload work, double
     return OK;
 }
 
-static RC measure_bare(const struct bench *bench, enum named_key_type type, double *out_us) {
+/* For Taproot too, the primitive is a BIP 340 signature with a key pair that is ready. */
+static RC sign_bare(const struct subject *subject, const struct named_key *key, struct span input,
+                    uint8_t signature[static NAMED_KEY_SIGNATURE_BYTES_MAX]) {
+    size_t len = 0;
+    struct schnorr_public signer;
+    return subject->kind == WORKLOAD_SIGN ? named_key_sign(key, input, false, signature, &len)
+                                          : schnorr_sign(&key->secret.secp256k1.internal, input,
+                                                         input.ptr, signature, &signer);
+}
+
+static RC measure_bare(const struct bench *bench, const struct subject *subject, double *out_us) {
     static const uint8_t master[KDF_MASTER_BYTES] = { 1 };
     AUTO(kdf_app_close) struct kdf_app app = { 0 };
     AUTO(named_key_close) struct named_key key = { 0 };
@@ -50,12 +74,12 @@ static RC measure_bare(const struct bench *bench, enum named_key_type type, doub
     uint64_t ended_ns = 0;
     uint64_t count = 0;
     TRY(kdf_app_init(&app, master, 1));
-    TRY(named_key_derive(&app, &(struct named_key_id){ 1, SPAN_LIT("bench"), type, 0, 1 }, &key));
+    TRY(named_key_derive(&app, &(struct named_key_id){ 1, SPAN_LIT("bench"), subject->type, 0, 1 },
+                         &key));
     TRY(process_cpu_ns(getpid(), &began_ns));
     const uint64_t until_ms = clock_mono_ms() + bench->cfg->window_ms;
     do {
-        size_t len = 0;
-        TRY(named_key_sign(&key, (struct span){ input, sizeof(input) }, false, signature, &len));
+        TRY(sign_bare(subject, &key, (struct span){ input, sizeof(input) }, signature));
         memcpy(input, signature, sizeof(input));
         count++;
     } while (clock_mono_ms() < until_ms);
@@ -64,11 +88,11 @@ static RC measure_bare(const struct bench *bench, enum named_key_type type, doub
     return OK;
 }
 
-static RC measure(const struct bench *bench, const struct load_cfg *load, enum named_key_type type,
-                  struct row *row) {
-    const bool signs = type != NAMED_KEY_XAES_256_GCM;
-    const struct workload call = { .kind = signs ? WORKLOAD_SIGN : WORKLOAD_ENCRYPT,
-                                   .key_type = type };
+static RC measure(const struct bench *bench, const struct load_cfg *load,
+                  const struct subject *subject, struct row *row) {
+    const enum named_key_type type = subject->type;
+    const bool signs = named_key_public_len(type) > 0;
+    const struct workload call = { .kind = subject->kind, .key_type = type };
     const struct workload child = { .kind = call.kind, .key_type = type, .uses_children = true };
     const struct workload base = { .kind = signs ? WORKLOAD_DERIVE : WORKLOAD_GET };
     TRY(bench_create_key(*load, type));
@@ -76,7 +100,7 @@ static RC measure(const struct bench *bench, const struct load_cfg *load, enum n
         TRY(measure_call(load, base, &row->base_us[round]));
         TRY(measure_call(load, call, &row->call_us[round]));
         TRY(measure_call(load, child, &row->child_us[round]));
-        TRY(signs ? measure_bare(bench, type, &row->bare_us[round]) : OK);
+        TRY(signs ? measure_bare(bench, subject, &row->bare_us[round]) : OK);
         row->base_us[round] += row->bare_us[round];
     }
     return OK;
@@ -100,18 +124,16 @@ static json_t *report(const struct row *row, const char *name, uint64_t rounds) 
 }
 
 static RC run_named(struct bench *bench, const struct bench_node *node, json_t *out) {
-    static const enum named_key_type types[] = { NAMED_KEY_XAES_256_GCM, NAMED_KEY_SECP256K1,
-                                                 NAMED_KEY_ED25519, NAMED_KEY_P256 };
     const struct load_cfg load = bench_load(bench, node);
     TRY(mbed_init());
     TRY(bench_fill(load, WORKLOAD_FRAMES, 0, KEY_COUNT));
-    (void)printf("CPU in us at 50x1. The base is Get for Encrypt, and Derive plus bare for Sign.\n"
+    (void)printf("CPU in us at 50x1. The base is Derive plus bare for a signature, otherwise Get.\n"
                  "%25s %8s %8s   call to base: median (rounds)\n",
                  "call", "bare", "base");
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
-        const char *name = named_key_type_name(types[i]);
+    for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++) {
+        const char *name = subjects[i].name;
         struct row row = { 0 };
-        TRY(measure(bench, &load, types[i], &row));
+        TRY(measure(bench, &load, &subjects[i], &row));
         ENSURE(json_object_set_new(out, name, report(&row, name, bench->cfg->rounds)) == 0, NOMEM);
     }
     return OK;

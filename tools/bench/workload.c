@@ -25,7 +25,7 @@ enum method_idx {
 };
 
 /* And of KeyService's in keys.proto. */
-enum key_method_idx { CREATE_KEY = 0, ENCRYPT = 5, SIGN = 12 };
+enum key_method_idx { CREATE_KEY = 0, ENCRYPT = 5, SIGN = 12, SIGN_SCHNORR = 14, COMPUTE_MAC = 16 };
 
 /* What the requests of MIXED cycle through. */
 static const enum method_idx mix[] = { PUT, GET,          DERIVE,    PUT,       GET,   LIST,
@@ -63,6 +63,11 @@ const char *workload_name(enum workload_kind kind) {
         return "Encrypt";
     case WORKLOAD_SIGN:
         return "Sign";
+    case WORKLOAD_SCHNORR:
+    case WORKLOAD_TAPROOT:
+        return "SignSchnorr";
+    case WORKLOAD_MAC:
+        return "ComputeMac";
     }
     return "?";
 }
@@ -132,6 +137,22 @@ static RC request_named(const struct workload *w, struct parts *parts, struct wo
         encrypt.name = name;
         encrypt.plaintext = (ProtobufCBinaryData){ parts->value_len, parts->value };
         return pack_for(service, ENCRYPT, &encrypt, out);
+    }
+    if (w->kind == WORKLOAD_MAC) {
+        Novakms__V1__ComputeMacRequest mac;
+        novakms__v1__compute_mac_request__init(&mac);
+        mac.name = name;
+        mac.message = (ProtobufCBinaryData){ parts->value_len, parts->value };
+        return pack_for(service, COMPUTE_MAC, &mac, out);
+    }
+    if (w->kind != WORKLOAD_SIGN) {
+        Novakms__V1__SignSchnorrRequest schnorr;
+        novakms__v1__sign_schnorr_request__init(&schnorr);
+        schnorr.name = name;
+        schnorr.version = 1;
+        schnorr.digest = (ProtobufCBinaryData){ 32, parts->value };
+        schnorr.is_taproot = w->kind == WORKLOAD_TAPROOT;
+        return pack_for(service, SIGN_SCHNORR, &schnorr, out);
     }
     Novakms__V1__SignRequest sign;
     novakms__v1__sign_request__init(&sign);
@@ -255,6 +276,9 @@ static enum method_idx method_of(const struct workload *w) {
     case WORKLOAD_CREATE_KEY:
     case WORKLOAD_ENCRYPT:
     case WORKLOAD_SIGN:
+    case WORKLOAD_SCHNORR:
+    case WORKLOAD_TAPROOT:
+    case WORKLOAD_MAC:
         break;
     }
     return DERIVE;

@@ -17,9 +17,12 @@ enum workload_kind {
     WORKLOAD_PUT_IF,   /* If the key is absent. */
     WORKLOAD_ETCD_PUT, /* The same two writes in etcd's API, for WORKLOAD_GRPC only. */
     WORKLOAD_ETCD_TXN,
-    WORKLOAD_CREATE_KEY, /* These three use the named key of key_type. */
+    WORKLOAD_CREATE_KEY, /* These use the named key of key_type. */
     WORKLOAD_ENCRYPT,
     WORKLOAD_SIGN,
+    WORKLOAD_SCHNORR,
+    WORKLOAD_TAPROOT,
+    WORKLOAD_MAC,
 };
 
 /* Redis has GET and PUT only; the echo gets bytes, whatever the kind. */

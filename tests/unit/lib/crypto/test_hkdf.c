@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* HKDF and HMAC against RFC 5869, and against nettle's own HMAC and HKDF. */
+/* HKDF and HMAC against RFC 5869 and RFC 4231, and against nettle's own HMAC and HKDF. */
 #include <nettle/hkdf.h>
 #include <nettle/hmac.h>
 
 #include "base/hex.h"
 #include "crypto/hkdf.h"
-#include "test.h"
+#include "vectors.h"
 
 #define OUT_BYTES_MAX ((size_t)255 * SHA256_BYTES)
 
@@ -30,6 +30,24 @@ static void test_rfc_5869(void **state) {
     assert_string_equal(text, "b11e398dc80327a1c8e7f78c596a49344f012eda2d4efad8a050cc4c19afa97c"
                               "59045a99cac7827271cb41c65e590e09da3275600c2f09b8367793a9aca3db71"
                               "cc30c58179ec3e87c14c01d5c1f3434f1d87");
+}
+
+static void check_hmac(const json_t *row) {
+    struct bytes key = vectors_hex(row, "key");
+    struct bytes message = vectors_hex(row, "message");
+    struct bytes want = vectors_hex(row, "mac");
+    uint8_t got[SHA256_BYTES];
+    hmac_once((struct span){ key.ptr, key.len }, (struct span){ message.ptr, message.len }, got);
+    assert_in_range(want.len, 16, sizeof(got));
+    assert_memory_equal(got, want.ptr, want.len);
+    free(key.ptr);
+    free(message.ptr);
+    free(want.ptr);
+}
+
+static void test_rfc_4231(void **state) {
+    (void)state;
+    vectors_each("hmac-sha256.json", check_hmac);
 }
 
 static void test_hmac_with_keys_of_every_length(void **state) {
@@ -82,6 +100,7 @@ static void test_longest_output_without_salt_and_info(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rfc_5869),
+        cmocka_unit_test(test_rfc_4231),
         cmocka_unit_test(test_hmac_with_keys_of_every_length),
         cmocka_unit_test(test_longest_output_without_salt_and_info),
     };

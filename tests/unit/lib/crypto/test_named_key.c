@@ -200,7 +200,8 @@ static void test_inputs_that_are_not_signed(void **state) {
     } rows[] = {
         { NAMED_KEY_SECP256K1, 31, E_MALFORMED }, { NAMED_KEY_SECP256K1, 33, E_MALFORMED },
         { NAMED_KEY_P256, 31, E_MALFORMED },      { NAMED_KEY_ED25519, 32, E_INVALID },
-        { NAMED_KEY_AGE, 32, E_INVALID },         { NAMED_KEY_XAES_256_GCM, 32, E_INVALID }
+        { NAMED_KEY_AGE, 32, E_INVALID },         { NAMED_KEY_XAES_256_GCM, 32, E_INVALID },
+        { NAMED_KEY_HMAC_SHA256, 32, E_INVALID }
     };
     const uint8_t input[33] = { 1 };
     for (size_t i = 0; i < TEST_ROWS(rows); i++) {
@@ -212,6 +213,53 @@ static void test_inputs_that_are_not_signed(void **state) {
             named_key_sign(&key, (struct span){ input, rows[i].len }, true, signature, &len),
             rows[i].want);
         assert_int_equal(len, 0);
+    }
+}
+
+/* A key remembers its last output key, which no other tweak may return. */
+static void test_each_tweak_has_its_own_key(void **state) {
+    (void)state;
+    static const uint8_t roots[2][SCHNORR_BYTES] = { { 0 }, { [SCHNORR_BYTES - 1] = 1 } };
+    const struct span digest = { roots[0], SCHNORR_BYTES };
+    const struct schnorr_tweak tweaks[] = { { true, SPAN_EMPTY },
+                                            { false, SPAN_EMPTY },
+                                            { true, { roots[0], SCHNORR_BYTES } },
+                                            { true, { roots[1], SCHNORR_BYTES } } };
+    static const size_t order[] = { 0, 0, 1, 0, 2, 2, 3, 1, 3, 0 };
+    const struct schnorr_key *signer = NULL;
+    struct named_key key;
+    derive(&(struct named_key_id){ 7, SPAN_LIT("k"), NAMED_KEY_SECP256K1, 0, 1 }, &key);
+    for (size_t i = 0; i < TEST_ROWS(order); i++) {
+        uint8_t signature[SCHNORR_SIGNATURE_BYTES];
+        struct schnorr_public got;
+        struct schnorr_public want;
+        assert_ok(named_key_schnorr(&key, &tweaks[order[i]], &signer));
+        assert_ok(schnorr_sign(signer, digest, roots[0], signature, &got));
+        assert_ok(schnorr_public_of_point(named_key_public(&key), &tweaks[order[i]], &want));
+        assert_ok(schnorr_verify(want.x, digest, (struct span){ signature, sizeof(signature) }));
+    }
+    assert_err(named_key_schnorr(&key, &(struct schnorr_tweak){ false, digest }, &signer),
+               MALFORMED);
+    derive(&(struct named_key_id){ 7, SPAN_LIT("k"), NAMED_KEY_P256, 0, 1 }, &key);
+    assert_err(named_key_schnorr(&key, &tweaks[0], &signer), INVALID);
+}
+
+static void test_mac_headers(void **state) {
+    (void)state;
+    static const struct {
+        uint8_t mac[NAMED_KEY_MAC_BYTES + 1];
+        size_t len;
+        uint32_t version; /* 0: malformed. */
+    } rows[] = { { { 1, 0, 0, 0, 1 }, 37, 1 }, { { 1, 0, 0, 255, 255 }, 37, 65535 },
+                 { { 1, 0, 1, 0, 0 }, 37, 0 }, { { 1, 0, 0, 0, 0 }, 37, 0 },
+                 { { 2, 0, 0, 0, 1 }, 37, 0 }, { { 1, 0, 0, 0, 1 }, 36, 0 },
+                 { { 1, 0, 0, 0, 1 }, 38, 0 }, { { 1, 0, 0, 0, 1 }, 0, 0 } };
+    for (size_t i = 0; i < TEST_ROWS(rows); i++) {
+        uint32_t version = 0;
+        const struct rc rc =
+            named_key_read_mac((struct span){ rows[i].mac, rows[i].len }, &version);
+        assert_int_equal(rc.err, rows[i].version == 0 ? E_MALFORMED : E_OK);
+        assert_int_equal(rc.err == E_OK ? version : 0, rows[i].version);
     }
 }
 
@@ -327,6 +375,8 @@ int main(void) {
         cmocka_unit_test(test_names_and_types),
         cmocka_unit_test(test_p256_signatures),
         cmocka_unit_test(test_inputs_that_are_not_signed),
+        cmocka_unit_test(test_each_tweak_has_its_own_key),
+        cmocka_unit_test(test_mac_headers),
         cmocka_unit_test(test_ciphertext_vectors),
         cmocka_unit_test(test_ciphertext_is_bound),
         cmocka_unit_test(test_statement_verification),

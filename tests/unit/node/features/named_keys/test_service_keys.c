@@ -39,12 +39,12 @@ static void test_the_stored_format(void **state) {
         size_t at;
         uint8_t byte;
         enum err want;
-    } rows[] = { { 0, 2, E_FUTURE },       { 1, 6, E_FUTURE },     { 2, 2, E_MALFORMED },
-                 { 4, 1, E_MALFORMED },    { 10, 0, E_MALFORMED }, { 10, 6, E_OK },
-                 { 10, 7, E_MALFORMED },   { 43, 0, E_MALFORMED }, { 43, 130, E_MALFORMED },
-                 { 47, 2, E_MALFORMED },   { 55, 1, E_MALFORMED }, { 55, 6, E_MALFORMED },
-                 { 43, 129, E_TRUNCATED }, { 59, 0, E_MALFORMED }, { 59, 128, E_OK },
-                 { 59, 129, E_FUTURE } };
+    } rows[] = { { 0, 2, E_FUTURE },       { 1, 6, E_OK },           { 1, 7, E_FUTURE },
+                 { 2, 2, E_MALFORMED },    { 4, 1, E_MALFORMED },    { 10, 0, E_MALFORMED },
+                 { 10, 6, E_OK },          { 10, 7, E_MALFORMED },   { 43, 0, E_MALFORMED },
+                 { 43, 130, E_MALFORMED }, { 47, 2, E_MALFORMED },   { 55, 1, E_MALFORMED },
+                 { 55, 6, E_MALFORMED },   { 43, 129, E_TRUNCATED }, { 59, 0, E_MALFORMED },
+                 { 59, 128, E_OK },        { 59, 129, E_FUTURE } };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         memcpy(bytes, stored, sizeof(stored));
         bytes[rows[i].at] = rows[i].byte;
