@@ -26,6 +26,7 @@ from test_owner import App, run
 VECTORS = json.loads((ROOT / "tests/vectors/schnorr-and-macs.json").read_text())
 OLDER_NODE = os.environ.get("NOVA_OLDER_NODE", "")
 HMAC = 6
+SCHNORR_CALLS: dict[str, dict[str, Any]] = {"SignSchnorr": {"digest": DIGEST}, "GetSchnorrKey": {}}
 PREFIXES = {"mainnet": "bc", "testnet": "tb", "signet": "tb", "regtest": "bcrt"}
 
 
@@ -74,7 +75,8 @@ def test_the_formulas_and_the_node_reproduce_the_vectors(node: Node) -> None:
         point = child_keys.public_key("secp256k1", bytes.fromhex(v["private_key"]))
         root = bytes.fromhex(v["script_root"])
         output, has_odd_y = bip340.output_key(point[1:33], root)
-        assert (point.hex(), output.hex(), has_odd_y) == (v["public_key"], v["output_key"], v["has_odd_y"])
+        assert (point.hex(), output.hex()) == (v["public_key"], v["output_key"])
+        assert has_odd_y == v["has_odd_y"]
         plain = {"name": v["name"], "version": v["version"]}
         taproot = {**plain, "is_taproot": True, "script_root": root}
         for network, prefix in PREFIXES.items():
@@ -106,7 +108,8 @@ def test_no_nonce_is_used_twice(keys: Keys) -> None:
 def test_schnorr_follows_versions_and_selectors(keys: Keys) -> None:
     point = keys.GetPublicKey("w#a", version=1).public_key
     keys.RotateKey("w")
-    for method, fields in (keys.SignSchnorr, {"digest": DIGEST}), (keys.GetSchnorrKey, {}):
+    for call, fields in SCHNORR_CALLS.items():
+        method = getattr(keys, call)
         assert method("w", **fields).version == 2
         for selector in "", "@0", "@0/secp256k1", "@0x" + point.hex():
             assert method(f"w{selector}#a", version=1, **fields).public_key == point
@@ -151,11 +154,13 @@ def test_a_mac_outlives_a_rotation_until_it_is_disabled(keys: Keys) -> None:
 
 def test_only_the_same_mac_verifies(node: Node, keys: Keys) -> None:
     message = bytes(MIB)
-    assert keys.VerifyMac("m", message=message, mac=keys.ComputeMac("m", message=message).mac).version == 1
+    mac = keys.ComputeMac("m", message=message).mac
+    assert keys.VerifyMac("m", message=message, mac=mac).version == 1
     mac = keys.ComputeMac("m", message=b"text").mac
     keys.RotateKey("m")
     changed = [mac[:at] + bytes([mac[at] ^ 2]) + mac[at + 1:] for at in range(len(mac))]
-    for wrong in *changed, with_version(mac, 2), with_version(mac, 0), b"", mac[:-1], mac + b"\0", mac[6:]:
+    changed += [with_version(mac, 2), with_version(mac, 0), b"", mac[:-1], mac + b"\0", mac[6:]]
+    for wrong in changed:
         for name in "m", "m@0":
             with fails(INVALID_ARGUMENT, "mac: "):
                 keys.VerifyMac(name, message=b"text", mac=wrong)
@@ -172,6 +177,8 @@ def test_wrong_input_gets_a_clear_error(node: Node, keys: Keys) -> None:
     keys.CreateKey("e", type=ED25519)
     keys.CreateKey("x", type=XAES)
     digest, mac = {"digest": DIGEST}, with_version(DIGEST, 1)
+    tweaks: list[dict[str, Any]] = [
+        {"script_root": bytes(n), "is_taproot": n != 32} for n in (31, 32, 33)]
     rows: list[Any] = [
         ("CreateKey", "n", {"type": HMAC, "is_public": True}, INVALID_ARGUMENT, "has no public key"),
         ("CreateKey", "n", {"type": HMAC, "expected_public_key": DIGEST}, INVALID_ARGUMENT, "no public"),
@@ -186,12 +193,12 @@ def test_wrong_input_gets_a_clear_error(node: Node, keys: Keys) -> None:
         ("SignSchnorr", "n", digest, NOT_FOUND, "no such key"),
         *[(method, "n", {}, NOT_FOUND, "no such key")
           for method in ("GetSchnorrKey", "ComputeMac", "VerifyMac")],
-        *[("SignSchnorr", "w", {"digest": bytes(n)}, INVALID_ARGUMENT, "digest: has") for n in (0, 31, 33)],
-        ("SignSchnorr", "w", {"digest": DIGEST.hex().encode()}, INVALID_ARGUMENT, "looks like one in hex"),
+        *[("SignSchnorr", "w", {"digest": bytes(n)}, INVALID_ARGUMENT, "digest: has")
+          for n in (0, 31, 33)],
+        ("SignSchnorr", "w", {"digest": DIGEST.hex().encode()}, INVALID_ARGUMENT, "like one in hex"),
         *[(method, "w", {**fields, **tweak}, INVALID_ARGUMENT, "script_root: ")
-          for method, fields in (("SignSchnorr", digest), ("GetSchnorrKey", {}))
-          for tweak in ({"script_root": DIGEST}, {"script_root": bytes(31), "is_taproot": True},
-                        {"script_root": bytes(33), "is_taproot": True})],
+          for method, fields in SCHNORR_CALLS.items()
+          for tweak in tweaks],
         *[("GetSchnorrKey", "w", {"network": network, "is_taproot": is_taproot}, INVALID_ARGUMENT,
            "network: is") for network in (4, -1) for is_taproot in (False, True)],
         *[(method, "m", {"message": bytes(MIB + 1)}, INVALID_ARGUMENT, "at most 1048576")
@@ -260,9 +267,9 @@ def start_from(node: Node, program: str, backup: pathlib.Path, instance: Wallet)
 
 
 def older_ctl(*words: object) -> str:
-    return subprocess.run([pathlib.Path(OLDER_NODE).with_name("novakmsctl"), *map(str, words)], check=True,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                          timeout=harness.DEADLINE_S, env=harness.plain_environment()).stdout
+    command = [str(pathlib.Path(OLDER_NODE).with_name("novakmsctl")), *map(str, words)]
+    return subprocess.run(command, check=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          text=True, timeout=harness.DEADLINE_S, env=harness.plain_environment()).stdout
 
 
 def test_a_backup_holds_a_mac_key(node: Node, tmp_path: pathlib.Path) -> None:
