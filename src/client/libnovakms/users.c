@@ -1,27 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The keys and wallets of an application's users (novakms_app.h). docs/reference/application-file.md defines how an id
- * becomes a child's context; the SDKs do the same, and tests/vectors/user-ids.json keeps them equal. */
+/* The keys and wallets of an application's users (novakms_app.h). */
 #define NOVAKMS_USE_DEFAULTS
-#include "base/hex.h"
-#include "crypto/sha256.h"
 #include "formats/public_key.h"
+#include "formats/user_id.h"
 #include "libnovakms/client.h"
 #include "libnovakms/novakms_app.h"
-
-/* Encoding puts two hex digits after every %. */
-#define HASHED_PREFIX "%%"
-
-static RC write_encoded(struct span id, struct writer *out) {
-    static const uint8_t digits[] = "0123456789ABCDEF";
-    for (size_t i = 0; i < id.len; i++) {
-        const uint8_t c = id.ptr[i];
-        const uint8_t escaped[] = { '%', digits[c >> 4], digits[c & 15] };
-        const bool is_plain = c > ' ' && c <= '~' && c != ':' && c != '#' && c != '%';
-        TRY(is_plain ? write_u8(out, c)
-                     : write_span(out, (struct span){ escaped, sizeof(escaped) }));
-    }
-    return OK;
-}
 
 static RC write_user_key(const char *name, struct span id, struct writer *out, struct status *why) {
     if (name == NULL || !named_key_is_name(span_str(name))) {
@@ -32,17 +15,7 @@ static RC write_user_key(const char *name, struct span id, struct writer *out, s
     }
     TRY(write_span(out, span_str(name)));
     TRY(write_u8(out, '#'));
-    const size_t name_len = out->len;
-    if (write_encoded(id, out).err == E_OK) {
-        return OK;
-    }
-    uint8_t hash[SHA256_BYTES];
-    char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
-    TRY(sha256(id, hash));
-    hex_encode((struct span){ hash, sizeof(hash) }, hex);
-    out->len = name_len;
-    TRY(write_span(out, SPAN_LIT(HASHED_PREFIX)));
-    return write_span(out, span_str(hex));
+    return user_id_write_context(id, out);
 }
 
 static enum novakms_code report(enum status_code code, const char *text, char *error) {
