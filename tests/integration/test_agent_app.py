@@ -155,7 +155,7 @@ def test_only_the_files_keys_are_served(node: Node, port: Port) -> None:
 
 def test_a_per_user_key_needs_a_user(port: Port) -> None:
     for operation, body, name in ("Sign", SIGN, "users"), ("Encrypt", ENCRYPT, "notes"):
-        assert re.match("Validation.*per-user.*%23", message(port, operation, {**body, "KeyId": name}))
+        assert re.match("Validation.*per-user.*~USER", message(port, operation, {**body, "KeyId": name}))
     blob = port.call("Encrypt", KeyId="alias/notes#alice", Plaintext=b"x")["CiphertextBlob"]
     assert port.call("Decrypt", CiphertextBlob=blob)["Plaintext"] == b"x"
 

@@ -175,6 +175,7 @@ def test_a_blob_is_bound_to_its_key_and_context(port: Port) -> None:
 
 @pytest.mark.parametrize("error, operation, body", [
     ("UnsupportedOperation", "CreateKey", {}),
+    ("UnsupportedOperation", "CreateAlias", {}),
     ("UnsupportedOperation", "Sign", {**SIGN, "DryRun": True}),
     ("UnsupportedOperation", "Sign", {**SIGN, "EncryptionContext": {}}),
     ("UnsupportedOperation", "GenerateDataKey",
@@ -289,9 +290,11 @@ def test_plaintexts_are_wiped(node: Node) -> None:
         made = port.call("GenerateDataKey", KeyId="cards", NumberOfBytes=48)
         blob = port.call("Encrypt", KeyId="cards", Plaintext=plain * 50)["CiphertextBlob"]
         port.call("Decrypt", CiphertextBlob=blob)
+        port.call("ReEncrypt", CiphertextBlob=blob, DestinationKeyId="cards~a")
+        random = port.call("GenerateRandom", NumberOfBytes=48)["Plaintext"]
         assert harness.memory_has(agent.pid(), b"cards=xaes")
         eventually("all is wiped", lambda: not any(
-            harness.memory_has(agent.pid(), form) for secret in (plain, made["Plaintext"])
+            harness.memory_has(agent.pid(), form) for secret in (plain, made["Plaintext"], random)
             for form in (secret, base64.b64encode(secret))))
 
 

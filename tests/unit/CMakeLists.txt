@@ -105,6 +105,8 @@ nova_test(node/features/named_keys/service_generations MODULES feature_named_key
 nova_test(node/features/recovery/recovery MODULES feature_recovery)
 nova_test(node/features/recovery/recovery_generations MODULES feature_recovery libnovakms LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_app MODULES libnovakms LIBRARIES ctl)
+nova_test(client/aws_kms/aws_ids MODULES aws_kms)
+nova_test(client/aws_kms/aws_operations MODULES aws_kms)
 nova_test(client/aws_kms/aws_request MODULES aws_kms)
 nova_test(client/novakmsctl/ctl_backup MODULES formats libnovakms identity LIBRARIES ctl)
 nova_test(client/novakmsctl/ctl_doctor MODULES libnovakms LIBRARIES ctl)

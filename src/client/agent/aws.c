@@ -7,18 +7,23 @@
 #include <stdio.h>
 
 #include "agent/platform_http.h"
+#include "aws_kms/created.h"
 #include "aws_kms/response.h"
 #include "base/text.h"
+#include "crypto/random.h"
 
 #define CONTENT_TYPE "application/x-amz-json-1.1"
 /* Far above any valid request, so that an oversized plaintext gets an error in AWS's format. */
 #define BODY_BYTES_MAX ((size_t)2 * 1024 * 1024)
 
-/* One request, in its exchange's arena. */
+/* One call for a request, in its exchange's arena. */
 struct job {
     struct http_exchange *x;
     const struct agent_aws *aws;
+    struct aws_file file;
     struct aws_request request;
+    struct job *next; /* For a ReEncrypt in two calls: encrypts what this job decrypts. */
+    bool is_rewrap;   /* A ReEncrypt in one call. */
     enum named_key_type type;
     const struct app_key *declared; /* With --app. */
     const struct agent_key *listed; /* With --key. */
@@ -29,6 +34,9 @@ struct job {
         Novakms__V1__EncryptRequest encrypt;
         Novakms__V1__DecryptRequest decrypt;
         Novakms__V1__GenerateDataKeyRequest data_key;
+        Novakms__V1__RewrapRequest rewrap;
+        Novakms__V1__ComputeMacRequest mac;
+        Novakms__V1__VerifyMacRequest verify_mac;
         Novakms__V1__SignRequest sign;
         Novakms__V1__GetPublicKeyRequest public_key;
         Novakms__V1__DescribeKeyRequest describe;
@@ -43,11 +51,17 @@ static ProtobufCBinaryData data_of(struct span span) {
     return (ProtobufCBinaryData){ span.len, (uint8_t *)(uintptr_t)span.ptr };
 }
 
+static bool reads_blob(const struct job *job) {
+    return job->request.operation == AWS_DECRYPT || job->is_rewrap;
+}
+
 static bool uses_first_key_pair(const struct aws_request *request) {
     return aws_signing_version(request) == 1 &&
            (request->operation == AWS_SIGN || request->operation == AWS_VERIFY ||
             request->operation == AWS_GET_PUBLIC_KEY);
 }
+
+static void call_cluster(struct job *job);
 
 /* ---- Responses ---- */
 
@@ -62,6 +76,14 @@ static void refuse(struct http_exchange *x, struct aws_error *error, struct rc r
     respond(x, error->type == NULL ? 500 : 400, aws_response_error(error, buffer));
 }
 
+/* The node refuses to move a blob to an older version, as an image with an older file would ask it to. */
+static bool rewraps_backward(const struct job *job) {
+    struct named_key_id header = { 0 };
+    return job->is_rewrap &&
+           named_key_read_header(job->request.source->input, &header).err == E_OK &&
+           header.version > job->request.current_version;
+}
+
 static const char *error_type_of(const struct job *job, const struct status *why) {
     static const char *const types[STATUS_CODE_MAX + 1] = {
         [STATUS_INVALID_ARGUMENT] = "ValidationException",
@@ -73,11 +95,14 @@ static const char *error_type_of(const struct job *job, const struct status *why
         [STATUS_FAILED_PRECONDITION] = "DisabledException",
         [STATUS_UNIMPLEMENTED] = "UnsupportedOperationException",
     };
-    if (why->code == STATUS_INVALID_ARGUMENT && job->request.operation == AWS_DECRYPT) {
+    if (why->code == STATUS_INVALID_ARGUMENT && reads_blob(job)) {
         return "InvalidCiphertextException";
     }
+    if (why->code == STATUS_INVALID_ARGUMENT && job->request.operation == AWS_VERIFY_MAC) {
+        return "KMSInvalidMacException";
+    }
     if (why->code == STATUS_FAILED_PRECONDITION && job->declared != NULL &&
-        agent_app_has_conflict(job->aws->app, job->declared)) {
+        (agent_app_has_conflict(job->aws->app, job->declared) || rewraps_backward(job))) {
         return "KMSInvalidStateException";
     }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
@@ -96,10 +121,16 @@ static RC read_description(const Novakms__V1__DescribeKeyResponse *response,
     return OK;
 }
 
-static RC read_result(enum aws_operation operation, const void *answer, struct aws_result *out) {
-    switch (operation) {
+static RC read_result(const struct job *job, const void *answer, struct aws_result *out) {
+    switch (job->request.operation) {
     case AWS_ENCRYPT:
-        out->ciphertext = span_of(((const Novakms__V1__EncryptResponse *)answer)->ciphertext);
+    case AWS_RE_ENCRYPT:
+        out->ciphertext =
+            span_of(job->is_rewrap ? ((const Novakms__V1__RewrapResponse *)answer)->ciphertext
+                                   : ((const Novakms__V1__EncryptResponse *)answer)->ciphertext);
+        break;
+    case AWS_GENERATE_MAC:
+        out->signature = span_of(((const Novakms__V1__ComputeMacResponse *)answer)->mac);
         break;
     case AWS_DECRYPT:
         out->plaintext = span_of(((const Novakms__V1__DecryptResponse *)answer)->plaintext);
@@ -126,8 +157,12 @@ static RC read_result(enum aws_operation operation, const void *answer, struct a
         break;
     }
     case AWS_DESCRIBE_KEY:
+    case AWS_CREATE_KEY:
         return read_description(answer, out);
+    case AWS_VERIFY_MAC:
     case AWS_LIST_KEYS:
+    case AWS_LIST_ALIASES:
+    case AWS_GENERATE_RANDOM:
         break;
     }
     return OK;
@@ -143,8 +178,7 @@ static enum key_reply reply_of(const struct job *job, const struct agent_outcome
             return KEY_REPLY_REFUSED;
         }
         /* A blob or NAME:N may name a version that never existed. */
-        const bool needs_first =
-            request->operation != AWS_DECRYPT && aws_signing_version(request) == 1;
+        const bool needs_first = !reads_blob(job) && aws_signing_version(request) == 1;
         return code == STATUS_NOT_FOUND && needs_first ? KEY_REPLY_MISSING : KEY_REPLY_FAILED;
     }
     if (result->type != job->type) {
@@ -162,11 +196,20 @@ static enum key_reply reply_of(const struct job *job, const struct agent_outcome
                : KEY_REPLY_DIFFERS;
 }
 
+/* Starts the second call of a ReEncrypt. The arena wipes its copy of the plaintext. */
+static RC encrypt_again(struct job *job, struct span plaintext) {
+    struct writer w = { arena_take(job->request.arena, plaintext.len + 1), 0, plaintext.len };
+    ENSURE(w.ptr != NULL, NOMEM);
+    TRY(write_span(&w, plaintext));
+    job->request.input = writer_span(&w);
+    call_cluster(job);
+    return OK;
+}
+
 static RC finish(const struct job *job, const struct agent_outcome *outcome,
                  struct aws_error *error) {
     struct aws_result result = { .type = job->type };
-    TRY(outcome->answer == NULL ? OK
-                                : read_result(job->request.operation, outcome->answer, &result));
+    TRY(outcome->answer == NULL ? OK : read_result(job, outcome->answer, &result));
     const enum key_verdict verdict = job->listed == NULL
                                          ? KEY_PASS
                                          : agent_creation_judge(job->aws->creation, job->listed,
@@ -186,6 +229,9 @@ static RC finish(const struct job *job, const struct agent_outcome *outcome,
         error->why = outcome->why;
         return ERR(UNAVAILABLE);
     }
+    if (job->next != NULL) {
+        return encrypt_again(job->next, result.plaintext);
+    }
     struct span body = SPAN_EMPTY;
     TRY(aws_response_write(&job->request, &result, &body, error));
     respond(job->x, 200, body);
@@ -203,18 +249,39 @@ static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
 
 /* ---- Requests ---- */
 
-/* A child has no known public key to compare, so its name selects the pinned generation. A parent gets no selector,
- * which nodes of 0.2.0 would refuse. */
+/* A child and a MAC key have no known public key to compare, so the name selects the pinned generation. Another key gets
+ * no selector, which nodes of 0.2.0 would refuse. */
 static void write_name(struct job *job) {
-    const struct span name = job->request.id.name;
+    const struct aws_request *request = &job->request;
+    const struct span name = request->id.name;
     const size_t parent_len = child_name_parent(name).len;
+    const bool is_mac =
+        request->operation == AWS_GENERATE_MAC || request->operation == AWS_VERIFY_MAC;
+    const bool selects = is_mac ? aws_signing_version(request) == 1
+                                : name.len > parent_len && uses_first_key_pair(request);
     memcpy(job->name, name.ptr, name.len);
-    if (name.len > parent_len && job->pin != NULL && uses_first_key_pair(&job->request)) {
+    if (selects && job->pin != NULL) {
         const int len = snprintf(job->name + parent_len, sizeof(job->name) - parent_len,
                                  "@%" PRIu32 "%.*s", job->pin->generation,
                                  (int)(name.len - parent_len), (const char *)name.ptr + parent_len);
         ASSERT(len > 0 && (size_t)len < sizeof(job->name) - parent_len);
     }
+}
+
+static const char *make_encrypt(struct job *job) {
+    const struct aws_request *request = &job->request;
+    if (job->is_rewrap) {
+        novakms__v1__rewrap_request__init(&job->call.rewrap);
+        job->call.rewrap.name = job->name;
+        job->call.rewrap.ciphertext = data_of(request->source->input);
+        job->call.rewrap.associated_data = data_of(request->context);
+        return "Rewrap";
+    }
+    novakms__v1__encrypt_request__init(&job->call.encrypt);
+    job->call.encrypt.name = job->name;
+    job->call.encrypt.plaintext = data_of(request->input);
+    job->call.encrypt.associated_data = data_of(request->context);
+    return "Encrypt";
 }
 
 /* Fills job->call, and returns its method. */
@@ -223,11 +290,8 @@ static const char *make_call(struct job *job) {
     write_name(job);
     switch (request->operation) {
     case AWS_ENCRYPT:
-        novakms__v1__encrypt_request__init(&job->call.encrypt);
-        job->call.encrypt.name = job->name;
-        job->call.encrypt.plaintext = data_of(request->input);
-        job->call.encrypt.associated_data = data_of(request->context);
-        return "Encrypt";
+    case AWS_RE_ENCRYPT:
+        return make_encrypt(job);
     case AWS_DECRYPT:
         novakms__v1__decrypt_request__init(&job->call.decrypt);
         job->call.decrypt.name = job->name;
@@ -238,7 +302,7 @@ static const char *make_call(struct job *job) {
     case AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT:
         novakms__v1__generate_data_key_request__init(&job->call.data_key);
         job->call.data_key.name = job->name;
-        job->call.data_key.length = request->data_key_len;
+        job->call.data_key.length = request->random_len;
         job->call.data_key.associated_data = data_of(request->context);
         return "GenerateDataKey";
     case AWS_SIGN:
@@ -254,8 +318,24 @@ static const char *make_call(struct job *job) {
         job->call.public_key.name = job->name;
         job->call.public_key.version = aws_signing_version(request);
         return "GetPublicKey";
+    case AWS_GENERATE_MAC:
+        novakms__v1__compute_mac_request__init(&job->call.mac);
+        job->call.mac.name = job->name;
+        job->call.mac.version = aws_signing_version(request);
+        job->call.mac.message = data_of(request->input);
+        return "ComputeMac";
+    case AWS_VERIFY_MAC:
+        novakms__v1__verify_mac_request__init(&job->call.verify_mac);
+        job->call.verify_mac.name = job->name;
+        job->call.verify_mac.version = aws_signing_version(request);
+        job->call.verify_mac.message = data_of(request->input);
+        job->call.verify_mac.mac = data_of(request->signature);
+        return "VerifyMac";
     case AWS_DESCRIBE_KEY:
+    case AWS_CREATE_KEY:
     case AWS_LIST_KEYS:
+    case AWS_LIST_ALIASES:
+    case AWS_GENERATE_RANDOM:
         break;
     }
     job->name[strcspn(job->name, "#")] = '\0'; /* A child shares its parent's record. */
@@ -264,36 +344,7 @@ static const char *make_call(struct job *job) {
     return "DescribeKey";
 }
 
-static RC find_key(struct job *job, const struct agent_options *o, struct aws_error *error) {
-    const struct span parent = child_name_parent(job->request.id.name);
-    if (o->app != NULL) {
-        const struct app_key *key = app_file_find(o->app, parent);
-        if (key == NULL) {
-            return AWS_FAIL(
-                error, "NotFound",
-                "the application file has no key %.*s; add it with novakmsctl app key add",
-                (int)parent.len, (const char *)parent.ptr);
-        }
-        job->declared = key;
-        job->type = key->type;
-        /* Without a current version, all are retired. */
-        job->request.current_version =
-            key->current_version != 0 ? key->current_version : key->newest_version;
-        return OK;
-    }
-    job->listed = agent_key_list_find(&o->keys, parent);
-    if (job->listed == NULL) {
-        return AWS_FAIL(error, "NotFound", "novakms-agent was not started with --key %.*s=TYPE",
-                        (int)parent.len, (const char *)parent.ptr);
-    }
-    job->type = job->listed->type;
-    job->pin = agent_creation_pin(job->aws->creation, job->listed);
-    return OK;
-}
-
-static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct aws_error *error) {
-    TRY(find_key(job, upstream->options, error));
-    TRY(aws_request_fit(&job->request, job->type, error));
+static void call_cluster(struct job *job) {
     const struct agent_ask ask = {
         .raw = { .service = &novakms__v1__key_service__descriptor,
                  .method = make_call(job),
@@ -302,27 +353,153 @@ static RC call_cluster(struct job *job, struct agent_upstream *upstream, struct 
         .ctx = job,
         .ended_cb = ended_cb,
     };
-    struct agent_call *started = agent_call_start(upstream, &ask);
+    struct agent_call *started = agent_call_start(job->aws->app->upstream, &ask);
     if (started != NULL) {
         http_exchange_on_end(job->x, agent_call_abandon, started);
+    }
+}
+
+static const struct agent_options *options_of(const struct job *job) {
+    return job->aws->app->upstream->options;
+}
+
+static bool find_declared(const void *file, struct span name, uint32_t version,
+                          struct aws_declared *out) {
+    const struct app_key *key = app_file_find(file, name);
+    if (key == NULL || version > key->newest_version) {
+        return false;
+    }
+    *out = (struct aws_declared){ .type = key->type,
+                                  .is_per_user = key->is_per_user,
+                                  .current_version = key->current_version,
+                                  .generation = app_key_generation(
+                                      key, version != 0 ? version : key->current_version) };
+    return true;
+}
+
+static RC find_key(struct job *job, struct aws_error *error) {
+    const struct agent_options *o = options_of(job);
+    const struct span parent = child_name_parent(job->request.id.name);
+    const struct app_key *key = o->app != NULL ? app_file_find(o->app, parent) : NULL;
+    if (key != NULL) {
+        job->declared = key;
+        job->type = key->type;
+        /* Without a current version, all are retired. */
+        job->request.current_version =
+            key->current_version != 0 ? key->current_version : key->newest_version;
+        return OK;
+    }
+    job->listed = agent_key_list_find(&o->keys, parent);
+    if (job->listed != NULL) {
+        job->type = job->listed->type;
+        job->pin = agent_creation_pin(job->aws->creation, job->listed);
+        return OK;
+    }
+    if (aws_created_is_uuid(parent)) { /* A new key of that name would be another wallet. */
+        return AWS_FAIL(
+            error, "NotFound",
+            "no key has this id. If CreateKey returned it, it is mistyped, belongs to "
+            "another app, or needs an application file that declares its key and version");
+    }
+    if (o->app != NULL) {
+        return AWS_FAIL(error, "NotFound",
+                        "the application file has no key %.*s; add it with novakmsctl app key add",
+                        (int)parent.len, (const char *)parent.ptr);
+    }
+    return AWS_FAIL(error, "NotFound", "novakms-agent was not started with --key %.*s=TYPE",
+                    (int)parent.len, (const char *)parent.ptr);
+}
+
+static RC prepare(struct job *job, struct aws_error *error) {
+    TRY(find_key(job, error));
+    TRY(aws_request_fit(&job->request, job->type, error));
+    if (job->declared == NULL) {
+        return OK;
+    }
+    /* The guard refuses the following too, but with the status of a wrong MAC. */
+    if (job->request.id.version > job->declared->newest_version) {
+        return AWS_FAIL(error, "NotFound",
+                        "the application file declares the key up to version %" PRIu32,
+                        job->declared->newest_version);
+    }
+    if (job->declared->is_per_user && job->request.operation != AWS_DESCRIBE_KEY &&
+        job->request.operation != AWS_DECRYPT && !child_name_has_context(job->request.id.name)) {
+        return AWS_FAIL(error, "Validation",
+                        "%s is a per-user key, and the id names no user. Pass NAME~USER; some "
+                        "clients drop the #USER of NAME#USER",
+                        job->declared->name);
     }
     return OK;
 }
 
-static RC list_keys(const struct job *job, const struct agent_options *o) {
+/* Rewrap keeps the plaintext in the node, but can change neither the key nor the context. */
+static RC re_encrypt(struct job *job, struct aws_error *error) {
+    struct job *first = arena_take(job->request.arena, sizeof(*first));
+    ENSURE(first != NULL, NOMEM);
+    *first =
+        (struct job){ .x = job->x, .aws = job->aws, .request = *job->request.source, .next = job };
+    TRY(prepare(first, error));
+    TRY(prepare(job, error));
+    job->is_rewrap = span_equal(first->request.id.name, job->request.id.name) &&
+                     span_equal(first->request.context, job->request.context);
+    call_cluster(job->is_rewrap ? job : first);
+    return OK;
+}
+
+/* Each key is its own alias. A child has none. */
+static RC list_keys(struct job *job, struct aws_error *error) {
     _Static_assert(APP_KEY_COUNT_MAX <= AWS_MARKER_MAX, "every key must be within reach");
+    const struct agent_options *o = options_of(job);
+    const struct span only = job->request.id.name;
+    TRY(only.len > 0 ? find_key(job, error) : OK);
     const size_t key_count = o->app != NULL ? o->app->key_count : o->keys.count;
     struct span *names = arena_take(job->request.arena, (key_count + 1) * sizeof(*names));
     ENSURE(names != NULL, NOMEM);
     size_t count = 0;
     for (size_t i = 0; i < key_count; i++) {
-        if (aws_spec_of(o->app != NULL ? o->app->keys[i].type : o->keys.at[i].type) != NULL) {
-            names[count++] = o->app != NULL ? span_str(o->app->keys[i].name) : o->keys.at[i].name;
+        const struct span name =
+            o->app != NULL ? span_str(o->app->keys[i].name) : o->keys.at[i].name;
+        if (aws_spec_of(o->app != NULL ? o->app->keys[i].type : o->keys.at[i].type) != NULL &&
+            (only.len == 0 || span_equal(name, only))) {
+            names[count++] = name;
         }
     }
     struct span body = SPAN_EMPTY;
     TRY(aws_response_list(&job->request, names, count, &body));
     respond(job->x, 200, body);
+    return OK;
+}
+
+static RC generate_random(const struct job *job, struct aws_error *error) {
+    uint8_t *bytes = arena_take(job->request.arena, job->request.random_len);
+    ENSURE(bytes != NULL, NOMEM);
+    TRY(random_bytes(bytes, job->request.random_len));
+    const struct aws_result result = { .plaintext = { bytes, job->request.random_len } };
+    struct span body = SPAN_EMPTY;
+    TRY(aws_response_write(&job->request, &result, &body, error));
+    respond(job->x, 200, body);
+    return OK;
+}
+
+static RC serve(struct job *job, struct aws_error *error) {
+    const enum aws_operation operation = job->request.operation;
+    if (operation == AWS_LIST_KEYS || operation == AWS_LIST_ALIASES) {
+        return list_keys(job, error);
+    }
+    if (operation == AWS_GENERATE_RANDOM) {
+        return generate_random(job, error);
+    }
+    if (operation == AWS_RE_ENCRYPT) {
+        return re_encrypt(job, error);
+    }
+    if (operation ==
+        AWS_CREATE_KEY) { /* It then describes the new key, which shows that its version is enabled. */
+        uint8_t random[AWS_CREATED_BYTES];
+        TRY(random_bytes(random, sizeof(random)));
+        TRY(aws_created_make(&job->request, random, error));
+    }
+    TRY(prepare(job, error));
+    call_cluster(job);
     return OK;
 }
 
@@ -381,13 +558,12 @@ static RC start(const struct agent_aws *aws, struct http_exchange *x, struct aws
     struct job *job = arena_take(http_exchange_arena(x), sizeof(*job));
     ENSURE(job != NULL, NOMEM);
     *job = (struct job){ .x = x, .aws = aws, .request.arena = http_exchange_arena(x) };
+    job->file = (struct aws_file){ upstream->options->app, find_declared };
+    job->request.file = upstream->options->app != NULL ? &job->file : NULL;
     job->request.id.account = app_id;
     job->request.id.region = aws_region_of(header(x, "authorization"));
     TRY(aws_request_read(&job->request, target, http_exchange_request(x)->body, error));
-    if (job->request.operation == AWS_LIST_KEYS) {
-        return list_keys(job, upstream->options);
-    }
-    return call_cluster(job, upstream, error);
+    return serve(job, error);
 }
 
 static void handle(void *ctx, struct http_exchange *x) {

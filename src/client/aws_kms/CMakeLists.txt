@@ -1,3 +1,3 @@
 nova_module(aws_kms
-  SOURCES blob.c key.c request.c response.c
+  SOURCES blob.c created.c key.c request.c response.c
   MODULES formats crypto base)

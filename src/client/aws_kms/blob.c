@@ -25,7 +25,7 @@ RC aws_blob_read(struct span bytes, struct aws_blob *out) {
 
 RC aws_blob_write(const struct aws_blob *blob, struct arena *arena, struct span *out) {
     ENSURE(blob->name.len <= UINT8_MAX, TOO_BIG);
-    const size_t bytes = 2 + blob->name.len + blob->ciphertext.len;
+    const size_t bytes = AWS_BLOB_HEADER_BYTES + blob->name.len + blob->ciphertext.len;
     struct writer w = { arena_take(arena, bytes), 0, bytes };
     ENSURE(w.ptr != NULL, NOMEM);
     TRY(write_u8(&w, BLOB_FORMAT));

@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 
 #define AWS_CONTEXT_BYTES_MAX ((size_t)64 * 1024)
+/* What a blob has besides its name and ciphertext. */
+#define AWS_BLOB_HEADER_BYTES 2u
 
 struct aws_blob {
     struct span name;       /* NAME or NAME#CONTEXT. */

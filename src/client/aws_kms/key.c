@@ -5,6 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hex.h"
+#include "formats/user_id.h"
+
 #define ARN_PREFIX "arn:aws"
 #define PARTITION_BYTES_MAX 16u
 #define REGION_BYTES_MAX 63u
@@ -50,9 +53,71 @@ static RC read_arn(struct span *text, struct aws_key_id *id) {
     id->region = take_until(text, ':');
     ENSURE(is_region(id->region) && take_prefix(text, ":"), MALFORMED);
     const struct span account = take_until(text, ':');
-    ENSURE(take_prefix(text, ":key/") || take_prefix(text, ":" AWS_ALIAS_PREFIX), MALFORMED);
+    id->is_alias = take_prefix(text, ":" AWS_ALIAS_PREFIX);
+    ENSURE(id->is_alias || take_prefix(text, ":key/"), MALFORMED);
     ENSURE(span_equal(account, span_str(aws_account_format(id->account, own))), DENIED);
     return OK;
+}
+
+/* Capitals are not among these, because some clients turn an id into lower case. */
+static bool is_plain(uint8_t c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
+}
+
+/* Removes one byte of a ~USER from text, which is not empty. A byte has only one spelling, so an application that
+ * does not escape its users' ids still gives none of them the key of a plain id. */
+static RC take_user_byte(struct span *text, uint8_t *out) {
+    const bool is_escaped = take_prefix(text, "~");
+    struct reader r = { text->ptr, text->len };
+    struct span digits = SPAN_EMPTY;
+    if (is_escaped) {
+        ENSURE(read_span(&r, 2, &digits).err == E_OK, MALFORMED);
+        ENSURE(is_plain(digits.ptr[0]) && is_plain(digits.ptr[1]), MALFORMED);
+        TRY(hex_decode(digits, out, 1));
+    } else {
+        TRY(read_u8(&r, out));
+    }
+    *text = (struct span){ r.ptr, r.len };
+    return is_plain(*out) == is_escaped ? ERR(MALFORMED) : OK;
+}
+
+/* Appends #CONTEXT for the USER of NAME~USER. A context with a % may belong to no user id. In its spelling, ~~ stands
+ * for the %, and says that the text is the context itself. */
+static RC read_user(struct span text, struct writer *name) {
+    uint8_t bytes[AWS_KEY_ID_BYTES_MAX];
+    struct writer user = { bytes, 0, sizeof(bytes) };
+    bool is_context = false;
+    ENSURE(text.len > 0, MALFORMED);
+    while (text.len > 0) {
+        uint8_t c = '%';
+        if (take_prefix(&text, "~~")) {
+            is_context = true;
+        } else {
+            TRY(take_user_byte(&text, &c));
+        }
+        TRY(write_u8(&user, c));
+    }
+    TRY(write_u8(name, '#'));
+    if (is_context) {
+        return write_span(name, writer_span(&user)).err == E_OK ? OK : ERR(MALFORMED);
+    }
+    return user_id_write_context(writer_span(&user), name);
+}
+
+/* Writes NAME or NAME#CONTEXT, and sets *version to the text from the colon on. The version precedes the context,
+ * which often comes from an end user and must select nothing. A ~ after a # is part of the context. */
+static RC read_name(struct span text, struct writer *name, struct span *version) {
+    struct span rest = text;
+    struct span head = take_until(&rest, '#');
+    *version = take_until(&head, '~');
+    rest = (struct span){ text.ptr + version->len, text.len - version->len };
+    const struct span parent = take_until(version, ':');
+    ENSURE(named_key_is_name(parent), MALFORMED);
+    TRY(write_span(name, parent));
+    if (take_prefix(&rest, "~")) {
+        return read_user(rest, name);
+    }
+    return write_span(name, rest).err == E_OK ? OK : ERR(MALFORMED);
 }
 
 RC aws_key_id_read(struct span text, uint8_t buffer[static CHILD_NAME_BYTES_MAX],
@@ -60,13 +125,13 @@ RC aws_key_id_read(struct span text, uint8_t buffer[static CHILD_NAME_BYTES_MAX]
     if (take_prefix(&text, ARN_PREFIX)) {
         TRY(read_arn(&text, id));
     } else {
-        (void)take_prefix(&text, AWS_ALIAS_PREFIX);
+        id->is_alias = take_prefix(&text, AWS_ALIAS_PREFIX);
     }
-    /* The version precedes the context, which often comes from an end user and must select nothing. */
-    struct span key = take_until(&text, '#');
+    ENSURE(text.len > 0 && text.len <= AWS_KEY_ID_BYTES_MAX, MALFORMED);
+    id->spelling = text;
+    struct span key = SPAN_EMPTY;
     struct writer name = { buffer, 0, CHILD_NAME_BYTES_MAX };
-    ENSURE(write_span(&name, take_until(&key, ':')).err == E_OK, MALFORMED);
-    ENSURE(write_span(&name, text).err == E_OK, MALFORMED);
+    TRY(read_name(text, &name, &key));
     id->name = (struct span){ buffer, name.len };
     ENSURE(child_name_is_key(id->name), MALFORMED);
     uint64_t version = 0;
@@ -83,20 +148,15 @@ const char *aws_account_format(uint64_t account, char text[static AWS_ACCOUNT_TE
     return text;
 }
 
-const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_ARN_TEXT_BYTES]) {
+/* Returns what follows the account. */
+static const char *write_arn(const struct aws_key_id *id, const char *kind,
+                             char arn[static AWS_ARN_TEXT_BYTES]) {
     char account[AWS_ACCOUNT_TEXT_BYTES];
-    char version[sizeof(":4294967295")] = "";
-    if (id->version != 0) {
-        (void)snprintf(version, sizeof(version), ":%" PRIu32, id->version);
-    }
-    struct span context = id->name;
-    const struct span parent = take_until(&context, '#');
+    const struct span last = id->spelling.len > 0 ? id->spelling : id->name;
     const struct span parts[] = {
-        span_str(ARN_PREFIX), id->partition,
-        span_str(":kms:"),    id->region,
-        span_str(":"),        span_str(aws_account_format(id->account, account)),
-        span_str(":key/"),    parent,
-        span_str(version),    context
+        span_str(ARN_PREFIX), id->partition,  span_str(":kms:"),
+        id->region,           span_str(":"),  span_str(aws_account_format(id->account, account)),
+        span_str(":"),        span_str(kind), last
     };
     struct writer w = { (uint8_t *)arn, 0, AWS_ARN_TEXT_BYTES - 1 };
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
@@ -104,7 +164,15 @@ const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_A
         ASSERT(rc.err == E_OK);
     }
     arn[w.len] = '\0';
-    return arn + strcspn(arn, "/") + 1;
+    return arn + w.len - last.len - strlen(kind);
+}
+
+const char *aws_key_id_format(const struct aws_key_id *id, char arn[static AWS_ARN_TEXT_BYTES]) {
+    return write_arn(id, "key/", arn) + strlen("key/");
+}
+
+const char *aws_alias_format(const struct aws_key_id *id, char arn[static AWS_ARN_TEXT_BYTES]) {
+    return write_arn(id, AWS_ALIAS_PREFIX, arn);
 }
 
 /* The header reads "AWS4-HMAC-SHA256 Credential=KEY/DATE/REGION/kms/aws4_request, ...". */
@@ -117,12 +185,28 @@ struct span aws_region_of(struct span authorization) {
     return is_region(part) ? part : span_str("us-east-1");
 }
 
+#define SIGNS AWS_USAGE_SIGN, "SIGN_VERIFY", "SigningAlgorithms"
+static const struct aws_spec specs[] = {
+    [NAMED_KEY_XAES_256_GCM] = { AWS_SYMMETRIC, AWS_SYMMETRIC, AWS_USAGE_ENCRYPT, "ENCRYPT_DECRYPT",
+                                 "EncryptionAlgorithms" },
+    [NAMED_KEY_SECP256K1] = { "ECC_SECG_P256K1", "ECDSA_SHA_256", SIGNS },
+    [NAMED_KEY_ED25519] = { "ECC_NIST_EDWARDS25519", "ED25519_SHA_512", SIGNS },
+    [NAMED_KEY_P256] = { "ECC_NIST_P256", "ECDSA_SHA_256", SIGNS },
+    [NAMED_KEY_HMAC_SHA256] = { "HMAC_256", "HMAC_SHA_256", AWS_USAGE_MAC, "GENERATE_VERIFY_MAC",
+                                "MacAlgorithms" },
+};
+#define SPEC_COUNT (sizeof(specs) / sizeof(specs[0]))
+
 const struct aws_spec *aws_spec_of(enum named_key_type type) {
-    static const struct aws_spec specs[] = {
-        [NAMED_KEY_XAES_256_GCM] = { AWS_SYMMETRIC, AWS_SYMMETRIC, false },
-        [NAMED_KEY_SECP256K1] = { "ECC_SECG_P256K1", "ECDSA_SHA_256", true },
-        [NAMED_KEY_ED25519] = { "ECC_NIST_EDWARDS25519", "ED25519_SHA_512", true },
-        [NAMED_KEY_P256] = { "ECC_NIST_P256", "ECDSA_SHA_256", true },
-    };
-    return type >= NAMED_KEY_XAES_256_GCM && type <= NAMED_KEY_P256 ? &specs[type] : NULL;
+    return (size_t)type < SPEC_COUNT && specs[type].name != NULL ? &specs[type] : NULL;
+}
+
+RC aws_spec_parse(struct span name, enum named_key_type *out) {
+    for (size_t i = 0; i < SPEC_COUNT; i++) {
+        if (specs[i].name != NULL && span_equal(name, span_str(specs[i].name))) {
+            *out = (enum named_key_type)i;
+            return OK;
+        }
+    }
+    return ERR(NOT_FOUND);
 }

@@ -3,6 +3,7 @@
 #include "aws_kms/request.h"
 
 #include "aws_kms/blob.h"
+#include "aws_kms/created.h"
 #include "base/hex.h"
 #include "base/secret_json.h"
 #include "base/text.h"
@@ -12,8 +13,9 @@
 #define PLAIN_BYTES_MAX 4096u
 #define BLOB_BYTES_MAX 6144u
 #define DATA_KEY_BYTES_MIN 16u
-#define DATA_KEY_BYTES_MAX 1024u
-#define LIMIT_DEFAULT 100u
+#define RANDOM_BYTES_MAX 1024u
+#define KEY_LIMIT_DEFAULT 100u
+#define ALIAS_LIMIT_DEFAULT 50u
 #define LIMIT_MAX 1000u
 #define QUOTED_BYTES 64
 
@@ -33,6 +35,21 @@ enum field {
     MARKER,
     GRANTS,
     DRY_RUN,
+    MAC,
+    MAC_ALGORITHM,
+    SOURCE_KEY_ID,
+    SOURCE_CONTEXT,
+    SOURCE_CIPHER,
+    DESTINATION_KEY_ID,
+    DESTINATION_CONTEXT,
+    DESTINATION_CIPHER,
+    OLD_KEY_SPEC,
+    KEY_USAGE,
+    DESCRIPTION,
+    TAGS,
+    ORIGIN,
+    MULTI_REGION,
+    BYPASS_CHECK,
     FIELD_COUNT
 };
 
@@ -52,12 +69,42 @@ static const char *const field_names[FIELD_COUNT] = {
     [MARKER] = "Marker",
     [GRANTS] = "GrantTokens",
     [DRY_RUN] = "DryRun",
+    [MAC] = "Mac",
+    [MAC_ALGORITHM] = "MacAlgorithm",
+    [SOURCE_KEY_ID] = "SourceKeyId",
+    [SOURCE_CONTEXT] = "SourceEncryptionContext",
+    [SOURCE_CIPHER] = "SourceEncryptionAlgorithm",
+    [DESTINATION_KEY_ID] = "DestinationKeyId",
+    [DESTINATION_CONTEXT] = "DestinationEncryptionContext",
+    [DESTINATION_CIPHER] = "DestinationEncryptionAlgorithm",
+    [OLD_KEY_SPEC] = "CustomerMasterKeySpec",
+    [KEY_USAGE] = "KeyUsage",
+    [DESCRIPTION] = "Description",
+    [TAGS] = "Tags",
+    [ORIGIN] = "Origin",
+    [MULTI_REGION] = "MultiRegion",
+    [BYPASS_CHECK] = "BypassPolicyLockoutSafetyCheck",
+};
+
+/* These fields are accepted only with AWS's default, in JSON. Nothing could store a description or a tag, and an
+ * application that finds its keys by them would lose its wallets. */
+static const char *const only_values[FIELD_COUNT] = {
+    [DRY_RUN] = "false",      [DESCRIPTION] = "\"\"",   [TAGS] = "[]",
+    [ORIGIN] = "\"AWS_KMS\"", [MULTI_REGION] = "false", [BYPASS_CHECK] = "false",
+};
+
+/* The fields that name a key, and how it encrypts. ReEncrypt has two such sets. */
+struct key_fields {
+    enum field id;
+    enum field context;
+    enum field cipher;
 };
 
 struct parser {
     struct aws_request *out;
     struct aws_error *error;
-    struct secret_json_member fields[FIELD_COUNT]; /* A null is absent. */
+    struct key_fields key;
+    struct secret_json_member *fields; /* FIELD_COUNT of them. A null is absent. */
 };
 
 /* ---- Values ---- */
@@ -67,6 +114,10 @@ static bool has(const struct parser *p, enum field field) {
 }
 
 static bool is_literal(const struct secret_json_member *value, const char *word) {
+    if (word[0] == '"') {
+        const struct span inner = { (const uint8_t *)word + 1, strlen(word) - 2 };
+        return value->kind == SECRET_JSON_STRING && span_equal(value->text, inner);
+    }
     return value->kind == SECRET_JSON_OTHER && span_equal(value->text, span_str(word));
 }
 
@@ -126,7 +177,7 @@ static RC read_choice(const struct parser *p, enum field field, const char *firs
 
 static RC read_key_id(const struct parser *p) {
     struct span text = SPAN_EMPTY;
-    TRY(read_text(p, KEY_ID, &text));
+    TRY(read_text(p, p->key.id, &text));
     uint8_t *name = arena_take(p->out->arena, CHILD_NAME_BYTES_MAX);
     ENSURE(name != NULL, NOMEM);
     const struct rc rc = aws_key_id_read(text, name, &p->out->id);
@@ -136,28 +187,32 @@ static RC read_key_id(const struct parser *p) {
                         aws_account_format(p->out->id.account, account));
     }
     if (rc.err != E_OK) {
-        return AWS_FAIL(p->error, "NotFound",
-                        "KeyId must be NAME, alias/NAME or an ARN, followed by "
-                        "[:VERSION][#CONTEXT], in at most 255 bytes; a context is printable ASCII "
-                        "without space, : or #");
+        return AWS_FAIL(
+            p->error, "NotFound",
+            "%s must be NAME, alias/NAME or an ARN, then [:VERSION], then ~USER or "
+            "#CONTEXT. In USER, write bytes other than a-z 0-9 . _ - as ~ and two lower-case "
+            "hex digits. CONTEXT is printable ASCII without space, : or #",
+            field_names[p->key.id]);
     }
-    return OK;
+    return aws_created_resolve(p->out, p->error);
 }
 
 static RC read_cipher(const struct parser *p) {
-    if (has(p, CIPHER)) {
-        TRY(read_text(p, CIPHER, &p->out->algorithm));
+    if (has(p, p->key.cipher)) {
+        TRY(read_text(p, p->key.cipher, &p->out->algorithm));
     }
-    if (!has(p, CONTEXT)) {
+    if (!has(p, p->key.context)) {
         return OK;
     }
+    const struct secret_json_member *context = &p->fields[p->key.context];
     struct rc rc = ERR(MALFORMED);
-    if (p->fields[CONTEXT].kind == SECRET_JSON_OTHER) {
-        rc = aws_context_encode(p->fields[CONTEXT].text, p->out->arena, &p->out->context);
+    if (context->kind == SECRET_JSON_OTHER) {
+        rc = aws_context_encode(context->text, p->out->arena, &p->out->context);
     }
     if (rc.err == E_MALFORMED || rc.err == E_TOO_BIG) {
         return AWS_FAIL(p->error, "Validation",
-                        "EncryptionContext must map different keys to strings, in at most 64 KiB");
+                        "%s must map different keys to strings, in at most 64 KiB",
+                        field_names[p->key.context]);
     }
     return rc;
 }
@@ -202,14 +257,38 @@ static RC read_decrypt(const struct parser *p) {
     }
     p->out->id.name = blob.name;
     p->out->input = blob.ciphertext;
-    if (has(p, KEY_ID)) {
+    if (has(p, p->key.id)) {
         TRY(read_key_id(p));
+    } else if (p->out->file != NULL) {
+        p->out->id.spelling = aws_created_id_of(blob.name);
     }
     if (!span_equal(p->out->id.name, blob.name)) {
-        return AWS_FAIL(p->error, "IncorrectKey",
-                        "CiphertextBlob belongs to another key than KeyId");
+        return AWS_FAIL(p->error, "IncorrectKey", "CiphertextBlob belongs to another key than %s",
+                        field_names[p->key.id]);
     }
     return read_cipher(p);
+}
+
+static RC read_re_encrypt(const struct parser *p) {
+    struct aws_request *source = arena_take(p->out->arena, sizeof(*source));
+    ENSURE(source != NULL, NOMEM);
+    *source = *p->out;
+    source->operation = AWS_DECRYPT;
+    p->out->source = source;
+    const struct parser from = {
+        source, p->error, { SOURCE_KEY_ID, SOURCE_CONTEXT, SOURCE_CIPHER }, p->fields
+    };
+    const struct parser to = {
+        p->out, p->error, { DESTINATION_KEY_ID, DESTINATION_CONTEXT, DESTINATION_CIPHER }, p->fields
+    };
+    TRY(read_decrypt(&from));
+    TRY(read_key_id(&to));
+    /* Only an SDK can have encrypted that much. Decrypt would refuse the new blob. */
+    if (AWS_BLOB_HEADER_BYTES + p->out->id.name.len + source->input.len > BLOB_BYTES_MAX) {
+        return AWS_FAIL(p->error, "Validation", "the new CiphertextBlob would exceed %u bytes",
+                        BLOB_BYTES_MAX);
+    }
+    return read_cipher(&to);
 }
 
 static RC read_data_key(const struct parser *p) {
@@ -219,12 +298,11 @@ static RC read_data_key(const struct parser *p) {
         return AWS_FAIL(p->error, "Validation", "pass either NumberOfBytes or KeySpec");
     }
     if (has(p, LENGTH)) {
-        return read_number(p, LENGTH, DATA_KEY_BYTES_MIN, DATA_KEY_BYTES_MAX,
-                           &p->out->data_key_len);
+        return read_number(p, LENGTH, DATA_KEY_BYTES_MIN, RANDOM_BYTES_MAX, &p->out->random_len);
     }
     bool is_256 = false;
     TRY(read_choice(p, KEY_SPEC, "AES_128", "AES_256", &is_256));
-    p->out->data_key_len = is_256 ? 32 : 16;
+    p->out->random_len = is_256 ? 32 : 16;
     return OK;
 }
 
@@ -242,8 +320,53 @@ static RC read_verify(const struct parser *p) {
     return read_bytes(p, SIGNATURE, BLOB_BYTES_MAX, &p->out->signature);
 }
 
+static RC read_mac(const struct parser *p) {
+    TRY(read_key_id(p));
+    TRY(read_bytes(p, MESSAGE, PLAIN_BYTES_MAX, &p->out->input));
+    TRY(read_text(p, MAC_ALGORITHM, &p->out->algorithm));
+    if (!span_has_prefix(p->out->algorithm, SPAN_LIT("HMAC_SHA_"))) {
+        return AWS_FAIL(p->error, "Validation", "MacAlgorithm must be HMAC_SHA_256");
+    }
+    return OK;
+}
+
+static RC read_verify_mac(const struct parser *p) {
+    TRY(read_mac(p));
+    return read_bytes(p, MAC, BLOB_BYTES_MAX, &p->out->signature);
+}
+
+static RC read_random(const struct parser *p) {
+    return read_number(p, LENGTH, 1, RANDOM_BYTES_MAX, &p->out->random_len);
+}
+
+static RC read_create(const struct parser *p) {
+    struct span name = SPAN_LIT(AWS_SYMMETRIC);
+    struct span usage = SPAN_LIT("ENCRYPT_DECRYPT");
+    if (has(p, KEY_SPEC) && has(p, OLD_KEY_SPEC)) {
+        return AWS_FAIL(p->error, "Validation", "pass either KeySpec or CustomerMasterKeySpec");
+    }
+    const enum field field = has(p, KEY_SPEC) ? KEY_SPEC : OLD_KEY_SPEC;
+    TRY(has(p, field) ? read_text(p, field, &name) : OK);
+    TRY(has(p, KEY_USAGE) ? read_text(p, KEY_USAGE, &usage) : OK);
+    const struct aws_spec *spec =
+        aws_spec_parse(name, &p->out->type).err == E_OK ? aws_spec_of(p->out->type) : NULL;
+    if (spec == NULL) {
+        return AWS_FAIL(p->error, "Validation",
+                        "Nova KMS has only the key specs SYMMETRIC_DEFAULT, ECC_SECG_P256K1, "
+                        "ECC_NIST_P256, ECC_NIST_EDWARDS25519 and HMAC_256");
+    }
+    if (!span_equal(usage, span_str(spec->usage_name))) {
+        return AWS_FAIL(p->error, "Validation", "KeyUsage must be %s for %s", spec->usage_name,
+                        spec->name);
+    }
+    return OK;
+}
+
 static RC read_list(const struct parser *p) {
-    p->out->limit = LIMIT_DEFAULT;
+    p->out->limit = p->out->operation == AWS_LIST_KEYS ? KEY_LIMIT_DEFAULT : ALIAS_LIMIT_DEFAULT;
+    if (has(p, KEY_ID)) {
+        TRY(read_key_id(p));
+    }
     if (has(p, LIMIT)) {
         TRY(read_number(p, LIMIT, 1, LIMIT_MAX, &p->out->limit));
     }
@@ -255,32 +378,53 @@ static RC read_list(const struct parser *p) {
 }
 
 #define BIT(field) (1U << (field))
+_Static_assert(FIELD_COUNT <= 32, "a set of fields must fit into an unsigned");
 /* Grant tokens can only add permissions, so ignoring them changes no result. */
 #define KEY_FIELDS (BIT(KEY_ID) | BIT(GRANTS))
 #define CIPHER_FIELDS (KEY_FIELDS | BIT(DRY_RUN) | BIT(CONTEXT))
 #define DATA_KEY_FIELDS (CIPHER_FIELDS | BIT(KEY_SPEC) | BIT(LENGTH))
 #define SIGN_FIELDS (KEY_FIELDS | BIT(DRY_RUN) | BIT(MESSAGE) | BIT(MESSAGE_TYPE) | BIT(ALGORITHM))
+#define MAC_FIELDS (KEY_FIELDS | BIT(DRY_RUN) | BIT(MESSAGE) | BIT(MAC_ALGORITHM))
+#define LIST_FIELDS (BIT(LIMIT) | BIT(MARKER))
+#define RE_ENCRYPT_FIELDS                                                                \
+    (BIT(GRANTS) | BIT(DRY_RUN) | BIT(BLOB) | BIT(SOURCE_KEY_ID) | BIT(SOURCE_CONTEXT) | \
+     BIT(SOURCE_CIPHER) | BIT(DESTINATION_KEY_ID) | BIT(DESTINATION_CONTEXT) |           \
+     BIT(DESTINATION_CIPHER))
+#define CREATE_FIELDS                                                                    \
+    (BIT(KEY_SPEC) | BIT(OLD_KEY_SPEC) | BIT(KEY_USAGE) | BIT(DESCRIPTION) | BIT(TAGS) | \
+     BIT(ORIGIN) | BIT(MULTI_REGION) | BIT(BYPASS_CHECK))
 
 static const struct operation {
     const char *target;
     struct rc (*read)(const struct parser *p);
     unsigned fields;
-    enum { ANY_KEY, CIPHER_KEY, SIGNING_KEY } needs;
+    enum aws_usage needs;
 } operations[] = {
     [AWS_ENCRYPT] = { "TrentService.Encrypt", read_encrypt,
-                      CIPHER_FIELDS | BIT(CIPHER) | BIT(PLAINTEXT), CIPHER_KEY },
+                      CIPHER_FIELDS | BIT(CIPHER) | BIT(PLAINTEXT), AWS_USAGE_ENCRYPT },
     [AWS_DECRYPT] = { "TrentService.Decrypt", read_decrypt, CIPHER_FIELDS | BIT(CIPHER) | BIT(BLOB),
-                      CIPHER_KEY },
+                      AWS_USAGE_ENCRYPT },
     [AWS_GENERATE_DATA_KEY] = { "TrentService.GenerateDataKey", read_data_key, DATA_KEY_FIELDS,
-                                CIPHER_KEY },
+                                AWS_USAGE_ENCRYPT },
     [AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT] = { "TrentService.GenerateDataKeyWithoutPlaintext",
-                                                  read_data_key, DATA_KEY_FIELDS, CIPHER_KEY },
-    [AWS_SIGN] = { "TrentService.Sign", read_sign, SIGN_FIELDS, SIGNING_KEY },
+                                                  read_data_key, DATA_KEY_FIELDS,
+                                                  AWS_USAGE_ENCRYPT },
+    [AWS_SIGN] = { "TrentService.Sign", read_sign, SIGN_FIELDS, AWS_USAGE_SIGN },
     [AWS_VERIFY] = { "TrentService.Verify", read_verify, SIGN_FIELDS | BIT(SIGNATURE),
-                     SIGNING_KEY },
-    [AWS_GET_PUBLIC_KEY] = { "TrentService.GetPublicKey", read_key_id, KEY_FIELDS, SIGNING_KEY },
-    [AWS_DESCRIBE_KEY] = { "TrentService.DescribeKey", read_key_id, KEY_FIELDS, ANY_KEY },
-    [AWS_LIST_KEYS] = { "TrentService.ListKeys", read_list, BIT(LIMIT) | BIT(MARKER), ANY_KEY },
+                     AWS_USAGE_SIGN },
+    [AWS_GET_PUBLIC_KEY] = { "TrentService.GetPublicKey", read_key_id, KEY_FIELDS, AWS_USAGE_SIGN },
+    [AWS_DESCRIBE_KEY] = { "TrentService.DescribeKey", read_key_id, KEY_FIELDS, AWS_USAGE_ANY },
+    [AWS_LIST_KEYS] = { "TrentService.ListKeys", read_list, LIST_FIELDS, AWS_USAGE_ANY },
+    [AWS_LIST_ALIASES] = { "TrentService.ListAliases", read_list, LIST_FIELDS | BIT(KEY_ID),
+                           AWS_USAGE_ANY },
+    [AWS_GENERATE_MAC] = { "TrentService.GenerateMac", read_mac, MAC_FIELDS, AWS_USAGE_MAC },
+    [AWS_VERIFY_MAC] = { "TrentService.VerifyMac", read_verify_mac, MAC_FIELDS | BIT(MAC),
+                         AWS_USAGE_MAC },
+    [AWS_RE_ENCRYPT] = { "TrentService.ReEncrypt", read_re_encrypt, RE_ENCRYPT_FIELDS,
+                         AWS_USAGE_ENCRYPT },
+    [AWS_GENERATE_RANDOM] = { "TrentService.GenerateRandom", read_random, BIT(LENGTH),
+                              AWS_USAGE_ANY },
+    [AWS_CREATE_KEY] = { "TrentService.CreateKey", read_create, CREATE_FIELDS, AWS_USAGE_ANY },
 };
 
 /* ---- The request ---- */
@@ -290,12 +434,16 @@ static RC add_field(struct parser *p, struct span name, const struct secret_json
     while (i < FIELD_COUNT && !span_equal(name, span_str(field_names[i]))) {
         i++;
     }
-    if (i == FIELD_COUNT || (operations[p->out->operation].fields & BIT(i)) == 0 ||
-        (i == DRY_RUN && !is_literal(value, "false"))) {
+    if (i == FIELD_COUNT || (operations[p->out->operation].fields & BIT(i)) == 0) {
         char quoted[QUOTED_BYTES];
         return AWS_FAIL(p->error, "UnsupportedOperation",
                         "Nova KMS does not support the field %s here",
                         text_escape(name, quoted, sizeof(quoted)));
+    }
+    if (only_values[i] != NULL && !is_literal(value, only_values[i])) {
+        return AWS_FAIL(p->error, "UnsupportedOperation",
+                        "Nova KMS supports the field %s only as %s; leave it out", field_names[i],
+                        only_values[i]);
     }
     if (has(p, (enum field)i)) {
         return AWS_FAIL(p->error, "Serialization", "%s occurs twice", field_names[i]);
@@ -326,7 +474,8 @@ RC aws_request_read(struct aws_request *request, struct span target, struct span
                     struct aws_error *error) {
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
         if (span_equal(target, span_str(operations[i].target))) {
-            struct parser p = { .out = request, .error = error };
+            struct secret_json_member fields[FIELD_COUNT] = { 0 };
+            struct parser p = { request, error, { KEY_ID, CONTEXT, CIPHER }, fields };
             request->operation = (enum aws_operation)i;
             return read_body(&p, body);
         }
@@ -349,7 +498,7 @@ static RC hash_message(struct aws_request *request) {
 RC aws_request_fit(struct aws_request *request, enum named_key_type type, struct aws_error *error) {
     const struct operation *operation = &operations[request->operation];
     const struct aws_spec *spec = aws_spec_of(type);
-    if (spec == NULL || operation->needs == (spec->signs ? CIPHER_KEY : SIGNING_KEY)) {
+    if (spec == NULL || (operation->needs != AWS_USAGE_ANY && operation->needs != spec->usage)) {
         return AWS_FAIL(error, "InvalidKeyUsage", "a key of type %s does not have this operation",
                         named_key_type_name(type));
     }
@@ -357,13 +506,17 @@ RC aws_request_fit(struct aws_request *request, enum named_key_type type, struct
         return AWS_FAIL(error, "InvalidKeyUsage", "the key's only algorithm is %s",
                         spec->algorithm);
     }
-    if (!spec->signs && request->id.version != 0) {
-        return AWS_FAIL(error, "Validation", "only a signing key's id may name a version");
+    if (spec->usage == AWS_USAGE_ENCRYPT && request->id.version != 0) {
+        return AWS_FAIL(error, "Validation", "an encryption key's id cannot name a version");
+    }
+    /* The node would also accept the form that names its own version. */
+    if (request->operation == AWS_VERIFY_MAC && request->signature.len != NAMED_KEY_TAG_BYTES) {
+        return AWS_FAIL(error, "KMSInvalidMac", "Mac must have 32 bytes");
     }
     if (request->is_digest && (type == NAMED_KEY_ED25519 || request->input.len != SHA256_BYTES)) {
         return AWS_FAIL(error, "Validation", "a DIGEST must have 32 bytes, and is only for ECDSA");
     }
-    if ((operation->fields & BIT(MESSAGE)) != 0 && !request->is_digest &&
+    if ((operation->fields & BIT(MESSAGE_TYPE)) != 0 && !request->is_digest &&
         type != NAMED_KEY_ED25519) {
         return hash_message(request);
     }

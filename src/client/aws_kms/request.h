@@ -19,6 +19,12 @@ enum aws_operation {
     AWS_GET_PUBLIC_KEY,
     AWS_DESCRIBE_KEY,
     AWS_LIST_KEYS,
+    AWS_LIST_ALIASES,
+    AWS_GENERATE_MAC,
+    AWS_VERIFY_MAC,
+    AWS_RE_ENCRYPT,
+    AWS_GENERATE_RANDOM,
+    AWS_CREATE_KEY,
 };
 
 struct aws_error {
@@ -29,33 +35,52 @@ struct aws_error {
 #define AWS_FAIL(error, name, ...) \
     ((error)->type = name "Exception", FAIL(&(error)->why, INVALID, __VA_ARGS__))
 
+/* A key of the application file. */
+struct aws_declared {
+    enum named_key_type type;
+    bool is_per_user;
+    uint32_t current_version; /* 0: all versions are retired. */
+    uint32_t generation;      /* Of the version that was asked for. */
+};
+
+struct aws_file {
+    const void *ctx;
+    /* Returns false unless the file declares the key and the version. Version 0 means the current one, if any. */
+    bool (*find)(const void *ctx, struct span name, uint32_t version, struct aws_declared *out);
+};
+
 /* The spans point into the arena. */
 struct aws_request {
     struct arena *arena;
-    struct aws_key_id id;
+    const struct aws_file *file; /* Borrowed. NULL: the agent has none. */
+    struct aws_key_id id;        /* Its name is empty if the request names no key. */
     enum aws_operation operation;
-    struct span input;   /* The plaintext, the node's ciphertext, or what is signed. */
-    struct span context; /* Encoded as associated data. */
-    struct span signature;
+    struct span input;     /* The plaintext, the node's ciphertext, or the message. */
+    struct span context;   /* Encoded as associated data. */
+    struct span signature; /* Or the MAC. */
     struct span algorithm; /* Empty: not given. */
     bool is_digest;
-    uint32_t data_key_len;
-    uint32_t limit;     /* Of ListKeys. */
-    uint32_t first_idx; /* ListKeys's Marker. */
-    /* What an id without a version means. 0: the newest version of a cipher, and version 1 of a signing key. */
+    uint32_t random_len;      /* Of a data key, or of GenerateRandom. */
+    uint32_t limit;           /* Of a list. */
+    uint32_t first_idx;       /* A list's Marker. */
+    enum named_key_type type; /* Of CreateKey. */
+    /* ReEncrypt's source, as a request of Decrypt. The other fields describe the destination. */
+    struct aws_request *source;
+    /* What an id without a version means. 0: the newest version of a cipher, and version 1 of any other key. */
     uint32_t current_version;
 };
 
-/* Returns the version that signs. It never follows the node's newest, because a rotation would change an address. */
+/* Returns the version for a signature or a MAC. It never follows the node's newest, because a rotation would change an
+ * address, and AWS's MACs do not name their version. */
 static inline uint32_t aws_signing_version(const struct aws_request *request) {
     const uint32_t unnamed = request->current_version != 0 ? request->current_version : 1;
     return request->id.version != 0 ? request->id.version : unnamed;
 }
 
-/* Parses the X-Amz-Target header and the body. The caller sets arena, id.account and id.region, and zeroes the
- * rest of *request and *error. INVALID with *error; NOMEM. */
+/* Parses the X-Amz-Target header and the body. The caller sets arena, file, id.account and id.region, and zeroes the
+ * rest of *request and *error. INVALID with *error; NOMEM; CRYPTO. */
 RC aws_request_read(struct aws_request *request, struct span target, struct span body,
                     struct aws_error *error);
-/* Checks a request other than ListKeys against its key's type, and replaces a message for ECDSA with its
+/* Checks a request for one key against its key's type, and replaces a message for ECDSA with its
  * digest. INVALID with *error; NOMEM; CRYPTO. */
 RC aws_request_fit(struct aws_request *request, enum named_key_type type, struct aws_error *error);

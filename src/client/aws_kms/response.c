@@ -11,11 +11,11 @@
 #include "formats/public_key.h"
 #include "formats/signature.h"
 
-/* Bounds for everything but names and payloads: in a response, and in an entry of ListKeys. */
+/* Bounds for everything but names and payloads: in a response, and in an entry of a list. */
 #define FIXED_BYTES 768u
-#define ENTRY_BYTES 160u
-/* A name occurs at most twice, and escaping at most doubles it. */
-#define NAME_FACTOR 4u
+#define ENTRY_BYTES 192u
+/* A name or its spelling occurs at most three times, and escaping at most doubles it. */
+#define NAME_FACTOR 6u
 #define NUMBER_BYTES 24
 
 /* ---- JSON ---- */
@@ -75,10 +75,24 @@ static void put_bytes(struct json *j, const char *name, struct span value) {
 static void put_spec(struct json *j, const struct aws_spec *spec) {
     put_text(j, "KeySpec", spec->name);
     put_text(j, "CustomerMasterKeySpec", spec->name);
-    put_text(j, "KeyUsage", spec->signs ? "SIGN_VERIFY" : "ENCRYPT_DECRYPT");
-    put_raw(j, spec->signs ? "SigningAlgorithms" : "EncryptionAlgorithms", "[\"");
+    put_text(j, "KeyUsage", spec->usage_name);
+    put_raw(j, spec->algorithms_field, "[\"");
     put(j, spec->algorithm);
     put(j, "\"]");
+}
+
+/* Always the key's ARN, in the request's spelling: the Encryption SDKs store it in each message, and compare it later. */
+static void put_arn(struct json *j, const char *name, const struct aws_key_id *id) {
+    char arn[AWS_ARN_TEXT_BYTES];
+    (void)aws_key_id_format(id, arn);
+    put_text(j, name, arn);
+}
+
+static RC put_mac(struct json *j, struct span mac) {
+    ENSURE(mac.len == NAMED_KEY_MAC_BYTES, MALFORMED);
+    put_bytes(j, "Mac",
+              (struct span){ mac.ptr + mac.len - NAMED_KEY_TAG_BYTES, NAMED_KEY_TAG_BYTES });
+    return OK;
 }
 
 static RC put_blob(struct json *j, const struct aws_request *request,
@@ -124,13 +138,19 @@ static RC put_metadata(struct json *j, const struct aws_request *request,
     const struct aws_spec *spec = aws_spec_of(result->type);
     ENSURE(spec != NULL, MALFORMED);
     const struct aws_key_id *id = &request->id;
-    const bool uses_newest = !spec->signs && request->current_version == 0;
+    const bool uses_newest = spec->usage == AWS_USAGE_ENCRYPT && request->current_version == 0;
     const uint32_t version = uses_newest ? result->newest_version : aws_signing_version(request);
     if (version > result->newest_version) {
         return AWS_FAIL(error, "NotFound", "the key's newest version is %" PRIu32,
                         result->newest_version);
     }
     const bool is_enabled = version >= result->lowest_enabled_version;
+    if (!is_enabled && request->operation == AWS_CREATE_KEY) {
+        return AWS_FAIL(error, "Disabled",
+                        "version %" PRIu32
+                        " of the parent key is disabled; only the app's owner can enable it",
+                        version);
+    }
     char arn[AWS_ARN_TEXT_BYTES];
     char number[NUMBER_BYTES];
     put_raw(j, "KeyMetadata", "{");
@@ -176,9 +196,24 @@ static RC put_result(struct json *j, const struct aws_request *request,
     case AWS_GET_PUBLIC_KEY:
         put_spec(j, spec);
         return put_public_key(j, result);
+    case AWS_GENERATE_MAC:
+        put_text(j, "MacAlgorithm", spec->algorithm);
+        return put_mac(j, result->signature);
+    case AWS_VERIFY_MAC:
+        put_text(j, "MacAlgorithm", spec->algorithm);
+        put_raw(j, "MacValid", "true");
+        return OK;
+    case AWS_RE_ENCRYPT:
+        put_arn(j, "SourceKeyId", &request->source->id);
+        put_text(j, "SourceEncryptionAlgorithm", spec->algorithm);
+        put_text(j, "DestinationEncryptionAlgorithm", spec->algorithm);
+        return put_blob(j, request, result);
     case AWS_DESCRIBE_KEY:
+    case AWS_CREATE_KEY:
         return put_metadata(j, request, result, error);
     case AWS_LIST_KEYS:
+    case AWS_LIST_ALIASES:
+    case AWS_GENERATE_RANDOM:
         break;
     }
     return ERR(MALFORMED);
@@ -186,18 +221,38 @@ static RC put_result(struct json *j, const struct aws_request *request,
 
 RC aws_response_write(const struct aws_request *request, const struct aws_result *result,
                       struct span *out, struct aws_error *error) {
+    size_t names_len = request->id.name.len + request->id.spelling.len;
+    if (request->source != NULL) {
+        names_len += request->source->id.name.len + request->source->id.spelling.len;
+    }
     struct json j;
     TRY(begin(&j, request->arena,
-              FIXED_BYTES + NAME_FACTOR * request->id.name.len +
+              FIXED_BYTES + NAME_FACTOR * names_len +
                   BASE64_TEXT_BYTES(result->plaintext.len + result->ciphertext.len)));
-    if (request->operation != AWS_DESCRIBE_KEY) {
-        /* Always the key's ARN: the Encryption SDKs store it in each message, and compare it later. */
-        char arn[AWS_ARN_TEXT_BYTES];
-        (void)aws_key_id_format(&request->id, arn);
-        put_text(&j, "KeyId", arn);
+    if (request->operation == AWS_GENERATE_RANDOM) {
+        put_bytes(&j, "Plaintext", result->plaintext);
+        return end(&j, out);
+    }
+    if (request->operation != AWS_DESCRIBE_KEY && request->operation != AWS_CREATE_KEY) {
+        put_arn(&j, "KeyId", &request->id);
     }
     TRY(put_result(&j, request, result, error));
     return end(&j, out);
+}
+
+static void put_entry(struct json *j, const struct aws_request *request, struct span name) {
+    char arn[AWS_ARN_TEXT_BYTES];
+    struct aws_key_id id = request->id;
+    id.name = name;
+    id.spelling = SPAN_EMPTY;
+    if (request->operation == AWS_LIST_KEYS) {
+        put_text(j, "KeyId", aws_key_id_format(&id, arn));
+        put_text(j, "KeyArn", arn);
+        return;
+    }
+    put_text(j, "AliasName", aws_alias_format(&id, arn));
+    put_text(j, "AliasArn", arn);
+    put_text(j, "TargetKeyId", aws_key_id_format(&id, arn));
 }
 
 RC aws_response_list(const struct aws_request *request, const struct span *names, size_t name_count,
@@ -205,15 +260,11 @@ RC aws_response_list(const struct aws_request *request, const struct span *names
     struct json j;
     TRY(begin(&j, request->arena,
               FIXED_BYTES + name_count * (ENTRY_BYTES + NAME_FACTOR * NAMED_KEY_NAME_BYTES_MAX)));
-    put_raw(&j, "Keys", "[");
+    put_raw(&j, request->operation == AWS_LIST_KEYS ? "Keys" : "Aliases", "[");
     size_t i = request->first_idx;
     for (; i < name_count && i - request->first_idx < request->limit; i++) {
-        char arn[AWS_ARN_TEXT_BYTES];
-        struct aws_key_id id = request->id;
-        id.name = names[i];
         put(&j, i == request->first_idx ? "{" : ",{");
-        put_text(&j, "KeyId", aws_key_id_format(&id, arn));
-        put_text(&j, "KeyArn", arn);
+        put_entry(&j, request, names[i]);
         put(&j, "}");
     }
     put(&j, "]");

@@ -140,11 +140,9 @@ static RC use_version(const struct guard *guard, struct guard_call *call, uint32
                       struct status *why) {
     const char *context = guard_name_of(call->given) + strlen(call->key->name);
     if (call->key->is_per_user && context[0] == '\0') {
-        return FAIL(
-            why, INVALID,
-            "name: %s is a per-user key, and the call names no user. Pass the user's id; in "
-            "a URL, write NAME#USER as NAME%%23USER",
-            call->key->name);
+        return FAIL(why, INVALID,
+                    "name: %s is a per-user key, and the call names no user. Pass the user's id",
+                    call->key->name);
     }
     TRY(check_version(guard, call, version, why));
     call->version = version;
