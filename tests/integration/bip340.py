@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""BIP 340 signatures, and Taproot's keys and addresses (BIP 341 and 350), in plain arithmetic. It shares no
-code with the node or libsecp256k1, and is for public test keys only."""
+"""BIP 340 signatures, and Taproot's keys and addresses (BIP 341 and 350), in plain arithmetic. It shares
+no code with the node or libsecp256k1, and is for public test keys only."""
 import hashlib
 
 Point = tuple[int, int]

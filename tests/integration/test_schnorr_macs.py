@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""BIP 340 signatures and MACs on one node, checked by bip340.py and Python's hmac. NOVA_OLDER_NODE may name
-the nova-kms of 0.2.0 or 0.3.0, with its novakmsctl beside it. tools/stress/rolling-upgrade has the cases with
-a mixed cluster."""
+"""BIP 340 signatures and MACs on one node, checked by bip340.py and Python's hmac. NOVA_OLDER_NODE may
+name the nova-kms of 0.2.0 or 0.3.0, with its novakmsctl beside it. tools/stress/rolling-upgrade has the
+cases with a mixed cluster."""
 import hmac
 import json
 import os
