@@ -4,7 +4,7 @@
  * mutations, and the corpus reaches the later steps. user_data is parsed before any signature. */
 #include "attestation/attestation.h"
 #include "fuzz.h"
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/trust/verify_input.h"
 
 static void assert_inside(struct span part, struct span whole) {
     ASSERT(part.len == 0 ||

@@ -1,5 +1,5 @@
 # A new command changes only its own folder.
-file(GLOB sources CONFIGURE_DEPENDS common/*.c commands/*.c commands/*/*.c)
+file(GLOB sources CONFIGURE_DEPENDS common/*.c signing/*.c trust/*.c commands/*.c commands/*/*.c)
 nova_module(ctl
   SOURCES ${sources}
   MODULES aws_kms options libnovakms formats registry ethereum wire crypto base

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "libnovakms/app_key.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 /* Passes each record to record_cb, which borrows it, and stops at the first failure. `owner` has signed
  * owner_op_list_keys; with NULL, the client is the application. Prints any error, and returns the exit code. */

@@ -22,9 +22,9 @@
 #include "novakmsctl/commands/rotate/options.h"
 #include "novakmsctl/commands/secrets/options.h"
 #include "novakmsctl/commands/verify/options.h"
-#include "novakmsctl/common/cluster_file.h"
 #include "novakmsctl/common/condition.h"
 #include "novakmsctl/common/format.h"
+#include "novakmsctl/trust/cluster_file.h"
 #include "options/where.h"
 
 /* Exit codes; part of the interface (novakmsctl.1). */

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "novakmsctl/common/authorize.h"
-#include "novakmsctl/common/connect.h"
-#include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/signing/authorize.h"
+#include "novakmsctl/trust/connect.h"
+#include "novakmsctl/trust/nodes.h"
 
 void ctl_tell_warning(const char *text) {
     if (text[0] != '\0') {

@@ -6,7 +6,7 @@
 
 #include "novakmsctl/commands/backup/backup_pipeline.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/sign_with.h"
+#include "novakmsctl/signing/sign_with.h"
 #include "test.h"
 
 #define BODY_BYTES_MAX ((size_t)1024 * 1024)

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 #define ENTRY_TEXT_BYTES (2 + HEX_TEXT_BYTES(ATTESTATION_MEASUREMENT_BYTES))
 

@@ -12,7 +12,7 @@
 #include "novakmsctl/common/key_records.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 #define MESSAGE_BYTES 640
 

@@ -9,7 +9,7 @@
 #include "novakmsctl/commands/app/signers.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 /* ---- The signer ---- */
 

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 uint32_t ctl_plan_last_old_version(const struct app_key *key, uint32_t newest) {
     uint32_t last = key->newest_version;

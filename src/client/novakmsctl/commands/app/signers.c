@@ -7,9 +7,9 @@
 
 #include "base/text.h"
 #include "novakmsctl/common/command.h"
-#include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/nodes.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
 
 typedef Novakms__V1__GetStatusResponse node_status;

@@ -17,7 +17,7 @@
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/commands/recovery/share_file.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 #define HASH_BYTES 32
 #define HASH_TEXT_BYTES (2 + HEX_TEXT_BYTES(HASH_BYTES))

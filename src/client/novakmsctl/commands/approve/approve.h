@@ -3,7 +3,7 @@
  * (docs/operators/approval.md). One thread. */
 #pragma once
 
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Prints any error, and returns the exit code. */
 enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes);

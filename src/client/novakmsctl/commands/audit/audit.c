@@ -14,10 +14,10 @@
 #include "formats/public_key.h"
 #include "novakmsctl/commands/audit/audit_gaps.h"
 #include "novakmsctl/commands/audit/audit_print.h"
-#include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
+#include "novakmsctl/trust/connect.h"
 
 /* More than the largest AUDIT_BYTES. */
 #define READ_BYTES_MAX ((size_t)1280 * 1024 * 1024)

@@ -4,9 +4,9 @@
 #include "base/text.h"
 #include "formats/audit_log.h"
 #include "novakmsctl/commands/audit/audit.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/signing/authorize.h"
+#include "novakmsctl/trust/verify_input.h"
 
 bool ctl_parse_reader(const char *text, void *field) {
     static const char *const names[] = {

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "libnovakms/raw.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u

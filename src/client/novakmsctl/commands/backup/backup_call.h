@@ -5,7 +5,7 @@
 
 #include "formats/backup_claim.h"
 #include "novakmsctl/commands/backup/backup.h"
-#include "novakmsctl/common/authorize.h"
+#include "novakmsctl/signing/authorize.h"
 
 /* Initializes a claim with the chain id and with KMSRegistry's address, which it asks the node
  * for. */

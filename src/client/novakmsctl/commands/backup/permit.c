@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The permit command. common/permission_file.c describes its file. */
+/* The permit command. signing/permission_file.c describes its file. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -11,7 +11,7 @@
 #include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
     static char text[CTL_PERMISSION_LINE_BYTES]; /* Too large for the stack. */

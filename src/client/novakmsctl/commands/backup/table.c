@@ -4,8 +4,8 @@
 #include "formats/permission.h"
 #include "novakmsctl/commands/backup/backup.h"
 #include "novakmsctl/commands/groups.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/shared_options.h"
+#include "novakmsctl/signing/authorize.h"
 
 static bool parse_scope(const char *text, void *field) {
     return permission_scope_read(text_setting(text), field).err == E_OK;

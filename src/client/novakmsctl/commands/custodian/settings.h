@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "novakmsctl/common/anchor.h"
+#include "novakmsctl/trust/anchor.h"
 
 /* A zeroed struct is closed. */
 struct ctl_settings {

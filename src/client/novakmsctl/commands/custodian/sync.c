@@ -13,7 +13,7 @@
 #include "novakmsctl/commands/custodian/settings.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
 
 #define PAUSE_S_MAX 30u

@@ -15,8 +15,8 @@
 #include "novakmsctl/commands/doctor/show.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/transaction.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/signing/transaction.h"
+#include "novakmsctl/trust/trust.h"
 
 /* The pause grows while the step stays. Each survey costs every node an attestation document. */
 #define PAUSE_S_MAX 10

@@ -3,7 +3,7 @@
  * (checks.h), and prints the result (show.h). None of them changes the cluster. One thread. */
 #pragma once
 
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Values of ctl_command.id. */
 enum { CTL_DOCTOR, CTL_UPGRADE, CTL_RECOVER };

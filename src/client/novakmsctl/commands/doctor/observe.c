@@ -11,9 +11,9 @@
 #include "base/text.h"
 #include "novakmsctl/commands/doctor/report.h"
 #include "novakmsctl/commands/doctor/responses.h"
-#include "novakmsctl/common/evidence.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/evidence.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
 
 _Static_assert(CTL_INSTANCE_COUNT_MAX == REGISTRY_MEMBER_COUNT_MAX, "a survey holds an inventory");

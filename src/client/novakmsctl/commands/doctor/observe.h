@@ -3,7 +3,7 @@
 #pragma once
 
 #include "novakmsctl/commands/doctor/survey.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Completes a survey that has only the operator's fields. Reopens `nodes`. The options must name a registry on
  * chain. Fails, with *why, only if that cannot be read or memory is exhausted. */

@@ -6,7 +6,7 @@
 
 #include "formats/backup.h"
 #include "novakmsctl/commands/doctor/survey.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* A period in which every survey has found an instance in the same state. */
 struct ctl_watch {

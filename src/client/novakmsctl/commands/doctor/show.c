@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "novakmsctl/commands/doctor/shell.h"
-#include "novakmsctl/common/anchor.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/transaction.h"
+#include "novakmsctl/signing/transaction.h"
+#include "novakmsctl/trust/anchor.h"
 
 #define COLUMN_COUNT 100
 

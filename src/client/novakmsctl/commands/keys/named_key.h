@@ -6,7 +6,7 @@
 
 #include "libnovakms/novakms_keys.h"
 #include "novakms/v1/keys.pb-c.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 #define CTL_DISABLE_NOTE                                                                          \
     "A loss of the cluster's data can undo this. Only `novakmsctl app key retire` survives both " \

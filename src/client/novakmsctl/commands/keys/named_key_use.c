@@ -12,7 +12,7 @@
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/trust/verify_input.h"
 
 #define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
 #define ASSOCIATED_DATA_BYTES_MAX ((size_t)64 * 1024)

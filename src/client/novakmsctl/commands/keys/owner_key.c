@@ -3,7 +3,7 @@
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 static void message_free(ProtobufCMessage **message) {
     if (*message != NULL) {

@@ -4,9 +4,9 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/commands/keys/named_key_options.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/common/shared_options.h"
+#include "novakmsctl/signing/authorize.h"
 
 static const struct cli_option options[] = {
     { "input-format", "hex|base64|raw", NULL, 0, ctl_parse_format, CTL_FIELD(keys.input_format),

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "novakmsctl/commands/recovery/share_file.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Returns CTL_DONE if the share is known to be on the branch of the node's newest generation, or if
  * --confirm-generation has that generation's hash; *is_confirmed says whether it has. Otherwise prints an error.

@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "novakmsctl/commands/recovery/recovery.h"
-#include "novakmsctl/common/evidence.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/evidence.h"
 
 static bool runs(const struct ctl_node *node, const uint8_t *measurement) {
     return measurement != NULL &&

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "novakmsctl/commands/recovery/witness.h"
-#include "novakmsctl/common/nodes.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/nodes.h"
+#include "novakmsctl/trust/trust.h"
 
 /* Opens and asks the witnesses' members. With --skip-attestation, and only if no node proves an accepted
  * measurement, the measurement that the registry claims for a node counts. Prints any error, and returns the

@@ -6,7 +6,7 @@
 
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/commands/recovery/share_file.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 /* Fills *o->trust for a fetch into `dir`. May decrypt a share there. */
 enum ctl_exit ctl_custody_decide_fetch(const struct ctl_options *o, const struct ctl_key *key,

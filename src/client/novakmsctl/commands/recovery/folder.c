@@ -6,7 +6,7 @@
 
 #include "novakmsctl/commands/recovery/witness.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
 
 #define SHARE_COUNT_MAX 512u

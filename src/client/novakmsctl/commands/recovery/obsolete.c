@@ -8,7 +8,7 @@
 #include "novakmsctl/commands/recovery/folder.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
 
 /* Returns true if a threshold of custodians, including this one, has the share. */

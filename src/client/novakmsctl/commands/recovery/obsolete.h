@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "formats/share_text.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* A share that was just fetched and saved. Everything is borrowed. */
 struct ctl_successor {

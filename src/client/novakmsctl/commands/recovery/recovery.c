@@ -10,11 +10,11 @@
 #include "formats/resume_claim.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/key.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/signing/authorize.h"
+#include "novakmsctl/trust/trust.h"
 
 typedef Novakms__V1__GetRecoveryResponse recovery_state;
 typedef Novakms__V1__GetStatusResponse node_status;

@@ -11,7 +11,7 @@
 #include "crypto/age.h"
 #include "crypto/sha256.h"
 #include "formats/share_text.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes);

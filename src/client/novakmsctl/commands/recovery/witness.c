@@ -11,8 +11,8 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"
-#include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* One server may have a block before the other. */
 #define AGAIN_S 1u

@@ -10,7 +10,7 @@
 
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/request.h"
+#include "novakmsctl/signing/request.h"
 
 #define LOCK_ATTEMPT_COUNT_MAX 1000
 

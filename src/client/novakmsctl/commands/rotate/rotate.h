@@ -4,7 +4,7 @@
  * (rotate_state.h), so it can be interrupted and repeated at any time. One thread. */
 #pragma once
 
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Opens the nodes, which the caller closes. Prints the result or an error, and returns the exit code.
  * Without --json and --status it blocks until the rotation has finished, for at most 7 days. */

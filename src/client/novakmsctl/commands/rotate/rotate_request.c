@@ -12,7 +12,7 @@
 #include "formats/rotation_claim.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 /* A node reads the owner and every version from the chain before it prepares. This allows a minute. */
 #define RETRY_COUNT 240u

@@ -8,7 +8,7 @@
 #include "ethereum/abi.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/transaction.h"
+#include "novakmsctl/signing/transaction.h"
 
 #define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
 #define FETCHED_BITS 32u

@@ -5,7 +5,7 @@
 
 #include "crypto/generation.h"
 #include "novakms/v1/rotation.pb-c.h"
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 enum ctl_step {
     CTL_STEP_IDLE,    /* All nodes use the newest generation, and a rotation can start. */

@@ -2,8 +2,8 @@
 /* The commands for the rotation of the master secret: their options, help and examples. */
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/rotate/rotate.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/shared_options.h"
+#include "novakmsctl/signing/authorize.h"
 
 static const struct cli_option options[] = {
     { "status", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(rotate.status_only), "",

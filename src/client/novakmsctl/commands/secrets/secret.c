@@ -13,7 +13,7 @@
 #include "formats/env_file.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 #include "wire/frame.h"
 
 #define ENV_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)

@@ -2,8 +2,8 @@
 /* The commands for an application's secrets: their options, help and examples. */
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/secrets/secret.h"
-#include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/shared_options.h"
+#include "novakmsctl/trust/connect.h"
 
 static bool parse_env_file(const char *text, void *field) {
     return ctl_append_text(text, field, CTL_ENV_FILE_COUNT_MAX);

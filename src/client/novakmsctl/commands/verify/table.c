@@ -3,7 +3,7 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/verify/verify.h"
 #include "novakmsctl/common/shared_options.h"
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/trust/verify_input.h"
 
 static const struct cli_option options[] = {
     { "document", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(verify.document), "a file",

@@ -9,11 +9,11 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "novakmsctl/common/evidence.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/trust/evidence.h"
+#include "novakmsctl/trust/trust.h"
+#include "novakmsctl/trust/verify_input.h"
 
 /* Enough for a document in hex, with a space after each byte and with line ends. */
 #define FILE_BYTES_MAX ((size_t)4 * ATTESTATION_DOCUMENT_BYTES_MAX)

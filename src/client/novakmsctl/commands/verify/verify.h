@@ -2,7 +2,7 @@
 /* The verify command (docs/verify.md). One thread. */
 #pragma once
 
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* Checks the nodes or the stored document that the options name, prints each step, and returns the exit
  * code. nodes must be closed; the caller closes it afterwards. */

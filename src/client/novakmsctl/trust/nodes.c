@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens one client per node and calls the nodes individually. */
-#include "novakmsctl/common/nodes.h"
+#include "novakmsctl/trust/nodes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,8 +14,8 @@
 #include "libnovakms/raw.h"
 #include "novakms/v1/approval.pb-c.h"
 #include "novakms/v1/keys.pb-c.h"
-#include "novakmsctl/common/connect.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/connect.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
 #define KEY_SERVICE &novakms__v1__key_service__descriptor

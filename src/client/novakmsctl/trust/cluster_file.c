@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and writes the cluster file (cluster_file.h), which has the syntax of a .env file. */
-#include "novakmsctl/common/cluster_file.h"
+#include "novakmsctl/trust/cluster_file.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -10,8 +10,8 @@
 #include "base/url.h"
 #include "ethereum/jsonrpc.h"
 #include "formats/env_settings.h"
-#include "novakmsctl/common/anchor.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/anchor.h"
 #include "registry/chain.h"
 
 /* A server that takes longer for eth_chainId is passed over. */

@@ -6,9 +6,9 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "novakmsctl/common/authorize.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/signing/authorize.h"
 
 /* ---- The files ---- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gathers a node's attestation document and its registration (evidence.h). */
-#include "novakmsctl/common/evidence.h"
+#include "novakmsctl/trust/evidence.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads from the chain what kind of account an owner is, and checks its signatures (account.h). */
-#include "novakmsctl/common/account.h"
+#include "novakmsctl/signing/account.h"
 
 #include <stdlib.h>
 

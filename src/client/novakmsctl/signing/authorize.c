@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses how a command is signed, and obtains its signatures (authorize.h). */
-#include "novakmsctl/common/authorize.h"
+#include "novakmsctl/signing/authorize.h"
 
 #include "base/clock.h"
 #include "formats/permission.h"

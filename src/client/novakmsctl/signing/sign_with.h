@@ -3,7 +3,7 @@
  * functions print any error. One thread. */
 #pragma once
 
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/signing/signing.h"
 
 /* Signs with the key of --identity or, with --dev-dir, the development node's key. */
 enum ctl_exit ctl_sign_with_key(const struct ctl_options *o, struct span message,

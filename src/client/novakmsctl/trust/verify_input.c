@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses saved attestation documents, and the times at which they are checked (verify_input.h). */
-#include "novakmsctl/common/verify_input.h"
+#include "novakmsctl/trust/verify_input.h"
 
 #include <string.h>
 #include <time.h>

@@ -8,8 +8,8 @@
 
 #include <jansson.h>
 
-#include "novakmsctl/common/account.h"
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/signing/account.h"
+#include "novakmsctl/signing/signing.h"
 
 /* Embed it in its owner. */
 struct ctl_request {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Computes a Safe's message hash, and joins its owners' signatures (safe.h). */
-#include "novakmsctl/common/safe.h"
+#include "novakmsctl/signing/safe.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and changes a user's anchor files (anchor.h). A writer locks the directory and replaces the file
  * atomically, so readers need no lock. */
-#include "novakmsctl/common/anchor.h"
+#include "novakmsctl/trust/anchor.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -20,7 +20,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 #define FILE_BYTES_MAX 4096
 #define NAME_BYTES 96

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "novakmsctl/common/options.h"
-#include "novakmsctl/common/safe.h"
+#include "novakmsctl/signing/safe.h"
 #include "registry/chain.h"
 
 enum ctl_account_kind {

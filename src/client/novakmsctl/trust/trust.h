@@ -3,7 +3,7 @@
  * and never from a node. Every connection needs a policy (connect.h). One thread. */
 #pragma once
 
-#include "novakmsctl/common/anchor.h"
+#include "novakmsctl/trust/anchor.h"
 
 #define CTL_OWN_CLUSTER_ADVICE                                                                   \
     "Name the cluster from your own records: --registry 0x... --kms-app-id N, and --chain-id N " \

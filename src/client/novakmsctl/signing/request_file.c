@@ -8,8 +8,8 @@
 #include "formats/permission.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/request.h"
 #include "novakmsctl/common/shared_options.h"
+#include "novakmsctl/signing/request.h"
 
 #define FORMAT "novakms-request-1"
 #define FILE_BYTES_MAX ((size_t)1024 * 1024)

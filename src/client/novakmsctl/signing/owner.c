@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Signs the requests of an application's owner, and calls OwnerService (owner.h). */
-#include "novakmsctl/common/owner.h"
+#include "novakmsctl/signing/owner.h"
 
 #include "base/hex.h"
 #include "novakms/v1/recovery.pb-c.h"

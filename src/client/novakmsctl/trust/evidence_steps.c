@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "novakmsctl/common/evidence.h"
+#include "novakmsctl/trust/evidence.h"
 
 #define DIGEST_TEXT_BYTES HEX_TEXT_BYTES(ATTESTATION_MEASUREMENT_BYTES)
 #define MODULE_TEXT_BYTES 80

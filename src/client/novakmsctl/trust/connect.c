@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens clients under a trust policy (connect.h). */
-#include "novakmsctl/common/connect.h"
+#include "novakmsctl/trust/connect.h"
 
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "novakmsctl/common/nodes.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/nodes.h"
 
 /* ---- Opening ---- */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Signs with a key file, or runs a signing program (sign_with.h). */
 #define _GNU_SOURCE /* pipe2, environ */
-#include "novakmsctl/common/sign_with.h"
+#include "novakmsctl/signing/sign_with.h"
 
 #include <ctype.h>
 #include <errno.h>

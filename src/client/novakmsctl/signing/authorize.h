@@ -5,7 +5,7 @@
  * One thread. */
 #pragma once
 
-#include "novakmsctl/common/request.h"
+#include "novakmsctl/signing/request.h"
 
 enum ctl_sign_mode {
     CTL_SIGN_NONE,    /* No option says who signs. */

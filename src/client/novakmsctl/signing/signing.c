@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Holds signatures, and makes the calls that they authorize (signing.h). */
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/signing/signing.h"
 
 #include <time.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints transactions, and writes them for a Safe's Transaction Builder (transaction.h). */
-#include "novakmsctl/common/transaction.h"
+#include "novakmsctl/signing/transaction.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides a command's trust policy (trust.h). */
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/trust.h"
 
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"

@@ -5,7 +5,7 @@
 
 #include "formats/owner_claim.h"
 #include "novakms/v1/owner.pb-c.h"
-#include "novakmsctl/common/authorize.h"
+#include "novakmsctl/signing/authorize.h"
 
 /* Looks up --app-id or, with only --dev-dir, the sample application. Prints any error. */
 enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,

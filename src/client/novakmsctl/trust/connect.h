@@ -3,8 +3,8 @@
  * tools/internal/check-style enforces that. One thread. */
 #pragma once
 
-#include "novakmsctl/common/evidence.h"
-#include "novakmsctl/common/trust.h"
+#include "novakmsctl/trust/evidence.h"
+#include "novakmsctl/trust/trust.h"
 
 struct ctl_connection {
     struct novakms_cfg cfg;

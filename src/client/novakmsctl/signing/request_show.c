@@ -2,7 +2,7 @@
 /* Describes a request to the people who sign it (request.h). */
 #include "base/clock.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/request.h"
+#include "novakmsctl/signing/request.h"
 
 const char *ctl_request_argument(const struct ctl_request *r, size_t idx,
                                  char hash[static CTL_HASH_TEXT_BYTES]) {

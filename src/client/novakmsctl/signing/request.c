@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects and joins the signatures of a request (request.h). */
-#include "novakmsctl/common/request.h"
+#include "novakmsctl/signing/request.h"
 
 #include "base/text.h"
 #include "ethereum/jsonrpc_batch.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/sign_with.h"
+#include "novakmsctl/signing/sign_with.h"
 
 void ctl_request_close(struct ctl_request *r) {
     ctl_account_close(&r->account);

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "formats/permission.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/signing.h"
+#include "novakmsctl/signing/signing.h"
 
 /* Leaves room for wrapped lines. */
 #define FILE_BYTES_MAX (CTL_PERMISSION_LINE_BYTES + 2048)
