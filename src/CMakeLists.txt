@@ -1,5 +1,6 @@
 # The modules in dependency order: each may use only modules above it. tools/internal/check-layers reads this list.
 add_subdirectory(lib/base)
+add_subdirectory(lib/auth_base)
 add_subdirectory(lib/crypto)
 add_subdirectory(lib/accel)
 add_subdirectory(lib/attestation)

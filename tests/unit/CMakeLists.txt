@@ -32,7 +32,7 @@ function(nova_test path)
 endfunction()
 
 nova_test(lib/base/arena MODULES base)
-nova_test(lib/base/auth_rules MODULES base)
+nova_test(lib/auth_base/auth_rules MODULES auth_base)
 nova_test(lib/base/bytes MODULES base)
 nova_test(lib/base/file MODULES base)
 target_link_options(test_file PRIVATE -Wl,--wrap=rename)

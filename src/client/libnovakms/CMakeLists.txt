@@ -58,7 +58,7 @@ set_target_properties(novakms PROPERTIES
 
 # The static library is a single object, so that its internal symbols cannot clash with a program's.
 set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
-set(modules rpc net registry ethereum odyn identity attestation formats wire crypto base gen_nanopb)
+set(modules rpc net registry ethereum odyn identity attestation formats wire crypto auth_base base gen_nanopb)
 set(module_files ${modules})
 list(TRANSFORM module_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
 # The release's mbedTLS (tools/release/mbedtls) has only archives, and its structs differ from the distribution's.

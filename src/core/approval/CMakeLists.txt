@@ -1,3 +1,3 @@
 nova_module(approval
   SOURCES approval.c roll.c
-  MODULES adoption replica crypto base)
+  MODULES auth_base adoption replica crypto base)

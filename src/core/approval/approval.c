@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/hex.h"
 
 /* A voter set that replaces a lost one skips to the next multiple of 2^16 (core/voters). */

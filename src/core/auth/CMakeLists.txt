@@ -1,3 +1,3 @@
 nova_module(auth
   SOURCES limiter.c view.c
-  MODULES base)
+  MODULES auth_base base)

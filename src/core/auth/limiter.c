@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/auth_bucket.h"
-#include "base/auth_table.h"
+#include "auth_base/bucket.h"
+#include "auth_base/table.h"
 
 /* How many of the longest-idle wallets are examined to find a full bucket to evict. */
 #define VICTIM_COUNT_MAX 8

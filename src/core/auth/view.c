@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/auth_bucket.h"
-#include "base/auth_table.h"
+#include "auth_base/bucket.h"
+#include "auth_base/table.h"
 #include "base/default.h"
 
 #define CFG_MS_MAX 86400000u

@@ -15,8 +15,8 @@
  *    returns. */
 #pragma once
 
-#include "base/auth_facts.h"
-#include "base/auth_rules.h"
+#include "auth_base/facts.h"
+#include "auth_base/rules.h"
 #include "base/histogram.h"
 #include "base/siphash.h"
 #include "base/status.h"

@@ -82,7 +82,7 @@ struct bootstrap_identity {
 };
 
 struct bootstrap_membership {
-    bool is_permitted;   /* The rules of base/auth_rules.h accept this node as a peer. */
+    bool is_permitted;   /* The rules of auth_base/rules.h accept this node as a peer. */
     const char *verdict; /* Why not, or what is wrong with the URL. Borrowed during the step. */
     struct wallet wallet;
     struct span tee_pubkey; /* As registered. Borrowed during the step. */

@@ -1,5 +1,5 @@
 nova_module(base
-  SOURCES arena.c auth_bucket.c auth_rules.c auth_table.c bytes.c clock.c err.c fds.c file.c hex.c http_client.c json.c
+  SOURCES arena.c bytes.c clock.c err.c fds.c file.c hex.c http_client.c json.c
     lock_limit.c log.c process.c secret.c secret_json.c siphash.c status.c text.c threads.c url.c wallet.c
   LIBRARIES Curl::Curl Jansson::Jansson MbedTLS::mbedcrypto Threads::Threads)
 

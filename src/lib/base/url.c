@@ -85,7 +85,7 @@ RC url_parse(const char *text, struct url_parts *out) {
 RC url_normalize(const char *text, char out[static URL_NORMAL_BYTES]) {
     AUTO(parsed_close) struct parsed parsed = { 0 };
     out[0] = '\0';
-    ENSURE(strlen(text) <= AUTH_URL_BYTES_MAX, MALFORMED);
+    ENSURE(strlen(text) <= URL_BYTES_MAX, MALFORMED);
     TRY(split(text, &parsed));
     size_t path_len = strlen(parsed.path);
     if (path_len > 0 && parsed.path[path_len - 1] == '/') {
@@ -114,7 +114,7 @@ bool url_equal(const char *a, const char *b) {
 RC url_target(const char *text, char out[static URL_TARGET_BYTES]) {
     struct url_parts url;
     out[0] = '\0';
-    ENSURE(strlen(text) <= AUTH_URL_BYTES_MAX, MALFORMED);
+    ENSURE(strlen(text) <= URL_BYTES_MAX, MALFORMED);
     TRY(url_parse(text, &url));
     ENSURE(url.is_https && url.is_origin, MALFORMED);
     (void)snprintf(out, URL_TARGET_BYTES, "https://%s:%u", url.host, (unsigned)url.port);

@@ -6,10 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/auth_facts.h"
+#include "base/bytes.h"
 #include "base/err.h"
 
-#define URL_HOST_BYTES (AUTH_URL_BYTES_MAX + 1)
+#define URL_BYTES_MAX 256
+#define URL_HOST_BYTES (URL_BYTES_MAX + 1)
 
 struct url_parts {
     bool is_https;             /* Otherwise the scheme is http. */
@@ -23,11 +24,11 @@ struct url_parts {
 RC url_parse(const char *text, struct url_parts *out);
 
 /* The longest URL in the registry, plus a port that normalization may add. */
-#define URL_NORMAL_BYTES (AUTH_URL_BYTES_MAX + 8)
+#define URL_NORMAL_BYTES (URL_BYTES_MAX + 8)
 
 /* Writes "scheme://host:port/path", with scheme and host in lower case, an explicit port and no
  * trailing slash. Drops user, query and fragment. out is "" on error. MALFORMED, also if text is
- * longer than AUTH_URL_BYTES_MAX; NOMEM. */
+ * longer than URL_BYTES_MAX; NOMEM. */
 RC url_normalize(const char *text, char out[static URL_NORMAL_BYTES]);
 /* Compares the normalized forms. Two texts that cannot be normalized are compared byte by byte. */
 bool url_equal(const char *a, const char *b);
@@ -36,7 +37,7 @@ bool url_equal(const char *a, const char *b);
 
 /* Checks that text is a node's URL, and writes its canonical form "https://host:port". A node's URL
  * is https://host or https://host:port, with an optional trailing slash and at most
- * AUTH_URL_BYTES_MAX bytes. out is "" on error. MALFORMED, NOMEM. */
+ * URL_BYTES_MAX bytes. out is "" on error. MALFORMED, NOMEM. */
 RC url_target(const char *text, char out[static URL_TARGET_BYTES]);
 
 /* Holds "https://(hidden)@", the longest host and port, "/(hidden)" and NUL. */

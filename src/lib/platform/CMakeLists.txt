@@ -1,4 +1,4 @@
 nova_module(platform
   SOURCES fault.c fields.c request.c
-  MODULES http base
+  MODULES auth_base http base
   LIBRARIES gen_protobuf_c)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/secret_json.h"
 
 const struct platform_fault_text *platform_fault_text(enum platform_fault fault) {

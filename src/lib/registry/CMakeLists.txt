@@ -3,7 +3,7 @@ nova_module(registry
     chain_members.c chain_reads.c chain_signer.c chain_tx.c choose.c
     contracts.c file.c file_create.c file_parse.c living.c mark.c registry.c service.c
     service_owner.c signatures.c
-  MODULES ethereum base crypto
+  MODULES auth_base ethereum base crypto
   LIBRARIES Jansson::Jansson Threads::Threads)
 if(NOVA_ANALYZE)
   # gcc 12 loses sight of a member that is stored through an index; LeakSanitizer does not.

@@ -4,7 +4,7 @@
  * and cached. */
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/url.h"
 #include "crypto/keccak.h"
 #include "registry/chain_internal.h"

@@ -3,7 +3,7 @@
  * the functions that are called, the structs that they return, and their custom errors. Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 #include "ethereum/abi.h"
 
 /* Columns: enum suffix, function name, argument types, argument count. */

@@ -4,7 +4,7 @@
  * milliseconds. One owner thread, or the owner's lock. */
 #pragma once
 
-#include "base/auth_table.h"
+#include "auth_base/table.h"
 #include "registry/registry.h"
 
 /* An instance that has not been heard from for this long is silent. */

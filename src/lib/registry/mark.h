@@ -3,7 +3,7 @@
  * whether a refresh changed anything. Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 
 struct registry_mark {
     uint64_t id;

@@ -5,8 +5,8 @@
  * (service.h); client programs call it directly. */
 #pragma once
 
-#include "base/auth_facts.h"
-#include "base/auth_rules.h"
+#include "auth_base/facts.h"
+#include "auth_base/rules.h"
 #include "base/status.h"
 
 /* The most members that a node tracks. The registry may list more: every start of a node

@@ -5,7 +5,7 @@
  * guards it. */
 #pragma once
 
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 #include "registry/registry.h"
 
 #define REGISTRY_CHECK_COUNT 32

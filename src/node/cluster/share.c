@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/key_claim.h"

@@ -7,8 +7,8 @@
 #include <novakms/v1/keys.pb-c.h>
 #include <novakms/v1/kms.pb-c.h>
 
+#include "auth_base/facts.h"
 #include "base/arena.h"
-#include "base/auth_facts.h"
 #include "base/record.h"
 #include "base/status.h"
 #include "crypto/random.h"

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "state/moment.h"
 #include "state/own_records.h"
 

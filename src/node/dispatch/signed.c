@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "dispatch/checks.h"
 #include "state/audit.h"
 #include "state/owner.h"

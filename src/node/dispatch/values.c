@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "dispatch/checks.h"
 
 enum service_outcome service_fail_internal(struct service_call *call, struct rc rc) {

@@ -5,5 +5,5 @@ endif()
 nova_embed(custodians_build_text keys/custodians.h ${CMAKE_CURRENT_SOURCE_DIR}/custodians.txt)
 nova_module(keys
   SOURCES apps.c backup.c custodians.c generations.c named.c ring.c shares.c wallets.c custodians_build_text.c
-  MODULES rotation formats crypto base
+  MODULES auth_base rotation formats crypto base
   LIBRARIES Threads::Threads)

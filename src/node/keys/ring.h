@@ -5,7 +5,7 @@
  * member gets a copy. The ring also holds their later generations (generations.h). Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 #include "crypto/kdf.h"
 
 #define KEYS_HASH_BYTES 32

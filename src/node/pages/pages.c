@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/hex.h"
 #include "crypto/eth.h"
 #include "http/text.h"

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/url.h"

@@ -2,7 +2,7 @@
 /* The cluster's records of its data history (history.h). */
 #include "state/history.h"
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "state/audit_gaps.h"
 
 /* Each history has a key of its own, which ends with its id, and the first key in order is the current

@@ -2,7 +2,7 @@
 /* The replicated tombstone that marks the latest timestamp of restored records (horizon.h). */
 #include "state/horizon.h"
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 
 #define HORIZON_KEY "restore/horizon"
 

@@ -2,7 +2,7 @@
 /* Reads and writes the encrypted records that the cluster keeps about itself (own_records.h). */
 #include "state/own_records.h"
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "state/moment.h"
 
 #define CIPHERTEXT_BYTES (SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX)

@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "approval/roll.h"
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 #include "base/secret.h"
 #include "features/approval/admission.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rows of ApprovalService (dispatch/method.h). */
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "features/approval/feature.h"
 #include "features/approval/internal.h"
 #include "features/approval/service.h"

@@ -8,7 +8,7 @@
  * knows a leaked old generation could forge them. A rotation therefore voids all earlier records. */
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/log.h"
 #include "crypto/hkdf.h"
 #include "features/approval/internal.h"

@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "auth/limiter.h"
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/threads.h"

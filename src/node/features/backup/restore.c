@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "approval/approval.h"
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "features/backup/take.h"

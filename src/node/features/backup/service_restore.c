@@ -3,7 +3,7 @@
  * calls, so an interrupted client continues where it was. */
 #include <inttypes.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"

@@ -3,7 +3,7 @@
 #include "features/backup/take.h"
 
 #include "approval/approval.h"
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 
 _Static_assert(BACKUP_WRITER_BYTES == STORE_WRITER_BYTES, "a head names a store's writer");
 _Static_assert(BACKUP_RECORD_BYTES_MAX <= STORE_RECORD_BYTES,

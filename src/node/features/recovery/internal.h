@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "adoption/adoption.h"
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 #include "features/recovery/challenge.h"
 #include "features/recovery/recovery.h"
 #include "features/recovery/sets.h"

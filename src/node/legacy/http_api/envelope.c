@@ -2,7 +2,7 @@
 /* Parses and writes the JSON envelope around an encrypted request or response. */
 #include "http_api/envelope.h"
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 #include "base/hex.h"
 
 #define FRAME_BYTES 128 /* Names, quotes and braces. */

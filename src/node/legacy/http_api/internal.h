@@ -5,7 +5,7 @@
 
 #include <novakms/v1/kms.pb-c.h>
 
-#include "base/auth_table.h"
+#include "auth_base/table.h"
 #include "dispatch/call.h"
 #include "http_api/doubts.h"
 #include "http_api/envelope.h"

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "crypto/sha256.h"
 
 #define PREFIX "takeover"

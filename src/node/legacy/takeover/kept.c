@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "crypto/random.h"
 #include "state/own_records.h"
 

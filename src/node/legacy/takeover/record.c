@@ -11,7 +11,7 @@
 #define COUNT_BYTES (WALLET_BYTES + 8)
 /* Flags, times, and two lengths. */
 #define HEAD_BYTES (1 + 8 + 8 + 4 + 4)
-/* Ids past this are no application's: see base/auth_rules.h. */
+/* Ids past this are no application's: see auth_base/rules.h. */
 #define APP_ID_MAX (UINT64_MAX >> 2)
 
 /* ---- Versions ---- */

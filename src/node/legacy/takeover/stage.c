@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/sha256.h"
 #include "keys/wallets.h"

@@ -2,7 +2,7 @@
 /* The rules of approval: counting decisions, handing over a secret, and the roll of admitted members. */
 #include "approval/approval.h"
 #include "approval/roll.h"
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "test.h"
 
 enum { ALICE = 1, BOB, CAROL, UNLISTED };

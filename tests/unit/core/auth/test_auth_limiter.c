@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "auth/limiter.h"
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 #include "test.h"
 
 #define START_MS 1000000u

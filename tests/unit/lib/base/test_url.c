@@ -58,12 +58,12 @@ static void test_urls(void **state) {
         assert_err(url_normalize(bad[i], out), MALFORMED);
         assert_string_equal(out, "");
     }
-    char url[AUTH_URL_BYTES_MAX + 2];
+    char url[URL_BYTES_MAX + 2];
     (void)snprintf(url, sizeof(url), "https://a/");
     memset(url + 10, 'x', sizeof(url) - 11);
-    url[AUTH_URL_BYTES_MAX + 1] = '\0';
+    url[URL_BYTES_MAX + 1] = '\0';
     assert_err(url_normalize(url, out), MALFORMED);
-    url[AUTH_URL_BYTES_MAX] = '\0';
+    url[URL_BYTES_MAX] = '\0';
     assert_ok(url_normalize(url, out));
     assert_true(url_equal("https://a", "https://A:443/"));
     assert_false(url_equal("https://a", "http://a"));

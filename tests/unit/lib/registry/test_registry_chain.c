@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "chain_fixture.h"
 #include "registry/chain_generations.h"
 

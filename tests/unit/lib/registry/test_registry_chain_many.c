@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Many wallets in few eth_calls. */
 #define _GNU_SOURCE
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "chain_fixture.h"
 
 /* Each start of a node is an instance that nobody stops: the entries come in some reads, the latest

@@ -3,7 +3,7 @@
  * has declared. observe.h fills it, and the checks read nothing else. Pure. Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 #include "base/status.h"
 #include "base/url.h"
 #include "novakmsctl/commands/doctor/topics.h"

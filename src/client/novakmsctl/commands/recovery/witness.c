@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The records that the cluster keeps about backups: when the history changes, and the last backup. */
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "features/backup/records.h"
 #include "service_fixture.h"
 #include "state/history.h"

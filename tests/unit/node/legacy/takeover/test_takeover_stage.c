@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "base/hex.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/eth.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of wallets: separate chaining over preallocated slots, hashed with SipHash. */
-#include "base/auth_table.h"
+#include "auth_base/table.h"
 
 #include <stdlib.h>
 

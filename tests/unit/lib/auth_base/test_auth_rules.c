@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 #include "test.h"
 
 #define KMS_APP_ID 49

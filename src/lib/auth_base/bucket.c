@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Token bucket arithmetic for rate limits and lookup budgets. */
-#include "base/auth_bucket.h"
+#include "auth_base/bucket.h"
 
 /* About 115 days. Keeps the product of elapsed time and the highest rate within 64 bits. */
 #define ELAPSED_MS_MAX 10000000000u

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/url.h"
 #include "base/wallet.h"
 
 /* The contract's enums, in the contract's order, so the numbers match the ABI. Decoders reject
@@ -28,7 +29,7 @@ enum auth_instance_status {
 #undef AUTH_VERSION_ENUM
 #undef AUTH_INSTANCE_ENUM
 
-#define AUTH_URL_BYTES_MAX 256
+#define AUTH_URL_BYTES_MAX URL_BYTES_MAX
 /* A DER SubjectPublicKeyInfo of a P-384 key has 120 bytes. */
 #define AUTH_TEE_PUBKEY_BYTES_MAX 160
 

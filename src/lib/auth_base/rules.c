@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The authorization rules, applied to the registry's facts about an instance, its app and its
  * version. */
-#include "base/auth_rules.h"
+#include "auth_base/rules.h"
 
 const char *auth_verdict_text(enum auth_verdict verdict) {
 #define VERDICT_TEXT(name, text) text,

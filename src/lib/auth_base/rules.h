@@ -3,7 +3,7 @@
  * (docs/reference/protocol.md, sections 4 and 8). Pure. Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
+#include "auth_base/facts.h"
 #include "base/record.h"
 
 /* The cluster's own records are replicated under this app id, which no caller can have. It is
