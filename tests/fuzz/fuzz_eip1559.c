@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "agent/sign_request.h"
-#include "crypto/eip1559.h"
+#include "ethereum/eip1559.h"
 #include "fuzz.h"
 
 /* Whatever the agent accepts for signing fits the buffer that it provides. */

@@ -6,7 +6,7 @@
 
 #include "base/arena.h"
 #include "base/status.h"
-#include "crypto/eip1559.h"
+#include "ethereum/eip1559.h"
 
 /* Returns the message, which is UTF-8 and not empty. MALFORMED with *why; NOMEM. */
 RC agent_sign_request_message(struct span body, struct arena *arena, struct span *out,

@@ -1,4 +1,4 @@
 nova_module(odyn
   SOURCES conn.c http.c lease.c odyn.c request.c response.c
-  MODULES net identity crypto base
+  MODULES ethereum net identity crypto base
   LIBRARIES Threads::Threads)

@@ -4,9 +4,9 @@
 
 #include "base/status.h"
 #include "base/wallet.h"
-#include "crypto/eip1559.h"
 #include "crypto/envelope.h"
 #include "crypto/eth.h"
+#include "ethereum/eip1559.h"
 
 #define ODYN_DEFAULT_URL "http://127.0.0.1:18000"
 #define ODYN_TEXT_BYTES_MAX 4096 /* A text to sign. */

@@ -7,7 +7,7 @@ target_link_libraries(enclave-init PRIVATE nova_warnings Threads::Threads)
 add_executable(enclave-odyn-sim $<TARGET_OBJECTS:odyn-sim>)
 add_dependencies(enclave-odyn-sim odyn-sim)
 find_library(uv_ARCHIVE NAMES libuv.a libuv_a.a)
-target_link_libraries(enclave-odyn-sim PRIVATE $<TARGET_FILE:crypto> $<TARGET_FILE:base>
+target_link_libraries(enclave-odyn-sim PRIVATE $<TARGET_FILE:ethereum> $<TARGET_FILE:crypto> $<TARGET_FILE:base>
   llhttp $<$<BOOL:${uv_ARCHIVE}>:${uv_ARCHIVE}> -ljansson -lmbedcrypto -lhogweed -lgmp -lnettle
   -lsecp256k1 -lsodium)
 

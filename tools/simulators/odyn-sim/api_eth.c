@@ -4,8 +4,8 @@
 
 #include "api.h"
 #include "base/hex.h"
-#include "crypto/eip1559.h"
 #include "crypto/random.h"
+#include "ethereum/eip1559.h"
 
 #define RANDOM_BYTES 32
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "crypto/rlp.h"
+#include "ethereum/rlp.h"
 #include "test.h"
 
 static uint8_t filler[70000];

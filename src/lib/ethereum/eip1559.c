@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The encoding of EIP-1559 transactions. See eip1559.h. */
-#include "crypto/eip1559.h"
+#include "ethereum/eip1559.h"
 
 #define TYPE 0x02
 #define V_BASE 27

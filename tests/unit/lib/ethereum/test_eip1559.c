@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "crypto/eip1559.h"
+#include "ethereum/eip1559.h"
 #include "test.h"
 #include "vectors.h"
 

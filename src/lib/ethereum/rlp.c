@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Canonical RLP. See rlp.h. */
-#include "crypto/rlp.h"
+#include "ethereum/rlp.h"
 
 /* A prefix is base + length up to 55; past that base + 55 + the number of bytes that the length
  * takes, and the length, big-endian. */

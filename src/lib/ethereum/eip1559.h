@@ -13,7 +13,7 @@
 #include "base/wallet.h"
 #include "crypto/eth.h"
 #include "crypto/keccak.h"
-#include "crypto/rlp.h"
+#include "ethereum/rlp.h"
 
 /* A storage key in an access list (EIP-2930). */
 #define EIP1559_STORAGE_KEY_BYTES 32
