@@ -28,8 +28,8 @@ target_link_libraries(nova-kms PRIVATE app nova_warnings)
 nova_accelerate(nova-kms)
 # Link-time optimization for the modules that every call goes through. None of them may contain development
 # code: tools/release/build-and-test detects such code by its function names, which inlining would hide.
-nova_optimize_together(nova-kms base auth_base crypto wire store auth keys net rpc state dispatch feature_kv
-  feature_named_keys)
+nova_optimize_together(nova-kms base auth_base crypto wire store auth keys net rpc audit state dispatch
+  feature_kv feature_named_keys)
 nova_list_libraries(app nova-kms)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
 install(FILES nova-kms.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT node)

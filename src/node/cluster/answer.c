@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "cluster/answer_internal.h"
 #include "crypto/random.h"
-#include "state/audit.h"
 
 #define SHARE_WALLET_COUNT_MAX 1024u
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerService.FetchMasterSecret on the worker: validates and rate-limits the request, and waits for
  * the thread that checks the registry and encrypts the secret (share.h). */
+#include "audit/audit.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "cluster/key_claim.h"
 #include "keys/generations.h"
-#include "state/audit.h"
 #include "state/moment.h"
 #include "state/status.h"
 

@@ -3,8 +3,8 @@
  * on the call's worker. */
 #pragma once
 
+#include "audit/counter.h"
 #include "dispatch/records.h"
-#include "state/audit_counter.h"
 
 static inline struct audit_event service_audit_event(const struct service_call *call,
                                                      enum audit_kind kind) {

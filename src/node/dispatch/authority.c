@@ -8,12 +8,12 @@
 
 #include <utlist.h>
 
+#include "audit/audit.h"
 #include "auth/limiter.h"
 #include "base/log.h"
 #include "base/secret.h"
 #include "crypto/random.h"
 #include "dispatch/method.h"
-#include "state/audit.h"
 #include "wire/frame.h"
 
 #define TICK_MS 100u

@@ -29,7 +29,7 @@
 /* The total length of a batch's keys. That much occupies a worker for a few milliseconds. */
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
 
-struct audit_counter; /* state/audit_counter.h */
+struct audit_counter; /* audit/counter.h */
 struct feature_env;   /* dispatch/feature.h */
 
 /* One worker's view. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Enforces a method's row, and audits the callers that it refuses (method.h). */
+#include "audit/audit.h"
 #include "dispatch/signed.h"
-#include "state/audit.h"
 #include "state/stranded.h"
 
 static const struct status not_serving = { .code = STATUS_UNAVAILABLE,

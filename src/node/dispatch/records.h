@@ -9,8 +9,8 @@
  * with a majority that its records are current. */
 #pragma once
 
+#include "audit/audit.h"
 #include "dispatch/values.h"
-#include "state/audit.h"
 
 /* The first byte of a record's key in the store. The name follows. */
 enum service_record_kind { SERVICE_RECORD_KEY = 'k', SERVICE_RECORD_SECRET = 's' };

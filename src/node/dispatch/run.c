@@ -6,12 +6,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "audit/queue.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "dispatch/agreement.h"
 #include "dispatch/audit_calls.h"
 #include "dispatch/method.h"
-#include "state/audit_queue.h"
 
 const struct status service_not_serving = {
     .code = STATUS_UNAVAILABLE,

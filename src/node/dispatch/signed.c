@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "audit/audit.h"
 #include "auth_base/rules.h"
 #include "dispatch/checks.h"
-#include "state/audit.h"
 #include "state/owner.h"
 
 /* How far a text's time of issue may be ahead of the node's clock. */

@@ -15,7 +15,7 @@
 /* The frame limit between members: the largest possible record plus two full version vectors. */
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
-struct audit;         /* state/audit.h */
+struct audit;         /* audit/audit.h */
 struct service_owner; /* state/owner.h */
 
 /* Set up before the workers start, unchanged while they run. */

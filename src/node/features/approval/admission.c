@@ -4,12 +4,12 @@
 
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
 #include "features/approval/internal.h"
 #include "keys/generations.h"
-#include "state/audit.h"
 #include "state/moment.h"
 
 #define CHALLENGE_KEY_BYTES 32

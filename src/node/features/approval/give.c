@@ -3,10 +3,10 @@
  * withdrawal is missing here, so a partitioned node hands nothing to other code. */
 #include <uv.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "features/approval/internal.h"
 #include "keys/generations.h"
-#include "state/audit.h"
 
 #define PROOF_WAIT_MS 2000u
 #define PROOF_LOOK_MS 5u

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 
+#include "audit/audit.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "crypto/hkdf.h"
@@ -13,7 +14,6 @@
 #include "dispatch/checks.h"
 #include "features/approval/internal.h"
 #include "formats/approval_claim.h"
-#include "state/audit.h"
 
 #define CHALLENGE_MS 300000u
 /* The time of issue and the decision. */

@@ -6,9 +6,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "audit/queue.h"
 #include "features/audit/pages.h"
 #include "features/audit/writer.h"
-#include "state/audit_queue.h"
 #include "state/moment.h"
 
 /* A worker's new events are queued after one tick, and written in the next. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The audit log: writes the queued events (state/audit.h) to the store, and reads them for clients. */
+/* The audit log: writes the queued events (audit/audit.h) to the store, and reads them for clients. */
 #pragma once
 
 #include "dispatch/feature.h"

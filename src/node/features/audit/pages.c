@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 
+#include "audit/queue.h"
 #include "http/samples.h"
-#include "state/audit_queue.h"
 #include "store/audit.h"
 
 void http_write_audit(const struct feature_report *report, struct http_text *body) {

@@ -2,10 +2,10 @@
 /* Writes the segments of the audit log, and deletes those over the budget (writer.h). */
 #include "features/audit/writer.h"
 
+#include "audit/queue.h"
 #include "base/log.h"
 #include "features/audit/records.h"
 #include "state/audit_gaps.h"
-#include "state/audit_queue.h"
 #include "state/moment.h"
 
 /* A segment takes events for this long. */

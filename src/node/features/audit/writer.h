@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Appends the queued audit events (state/audit_queue.h) to this node's hash chains in the store, and keeps the log of
+/* Appends the queued audit events (audit/queue.h) to this node's hash chains in the store, and keeps the log of
  * the whole cluster within its budget. A node has one chain for each stream and incarnation. The last segment of
  * a chain is rewritten as it grows, so a quiet stream costs one record an hour.
  *

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/hex.h"
@@ -19,7 +20,6 @@
 #include "crypto/sha256.h"
 #include "features/backup/steps.h"
 #include "features/kv/kv.h"
-#include "state/audit.h"
 #include "state/audit_gaps.h"
 #include "state/own_records.h"
 

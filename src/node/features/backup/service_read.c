@@ -13,6 +13,7 @@
  * begin and end the file make it. */
 #include <inttypes.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/secret.h"
@@ -21,7 +22,6 @@
 #include "features/backup/steps.h"
 #include "features/backup/taking.h"
 #include "keys/generations.h"
-#include "state/audit.h"
 #include "state/history.h"
 
 #define PROOF_WAIT_MS_MAX 5000u

@@ -3,11 +3,11 @@
  * is restored, or when KMSRegistry's owner signs that there is none. */
 #include <inttypes.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "features/recovery/internal.h"
 #include "keys/generations.h"
-#include "state/audit.h"
 #include "state/history.h"
 #include "state/moment.h"
 

@@ -4,12 +4,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "base/log.h"
 #include "dispatch/method.h"
 #include "features/approval/admission.h"
 #include "features/recovery/internal.h"
 #include "features/recovery/marks.h"
-#include "state/audit.h"
 #include "state/stranded.h"
 
 /* A custodian's client makes only a few calls, and each encryption takes a worker under a

@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/threads.h"
 #include "features/rotation/internal.h"
-#include "state/audit.h"
 
 #define NOT_READ "the generations of the master secret have not been read"
 

@@ -2,6 +2,7 @@
 /* The audit log from the counter to the verifier, over a real store and on a clock that the test sets. */
 #include <stdio.h>
 
+#include "audit/queue.h"
 #include "base/clock.h"
 #include "dispatch/audit_calls.h"
 #include "features/audit/records.h"
@@ -10,7 +11,6 @@
 #include "formats/audit_verify.h"
 #include "service_fixture.h"
 #include "state/audit_gaps.h"
-#include "state/audit_queue.h"
 
 #define KIB UINT64_C(1024)
 #define HOUR_MS UINT64_C(3600000)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A hash table of events and their counts, with a budget for each application and kind (audit_counter.h). */
-#include "state/audit_counter.h"
+/* A hash table of events and their counts, with a budget for each application and kind (audit/counter.h). */
+#include "audit/counter.h"
 
 #include <stdlib.h>
 

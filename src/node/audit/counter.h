@@ -7,8 +7,8 @@
  * thread. */
 #pragma once
 
+#include "audit/audit.h"
 #include "base/err.h"
-#include "state/audit.h"
 
 /* The budget of one application and kind: about 500 events with short names. */
 #define AUDIT_COUNTER_SHARE_BYTES ((size_t)80 * 1024)

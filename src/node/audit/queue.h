@@ -4,8 +4,8 @@
  * thread, unless noted. */
 #pragma once
 
+#include "audit/counter.h"
 #include "crypto/sha256.h"
-#include "state/audit_counter.h"
 
 /* The limit of one stream's queued events. */
 #define AUDIT_QUEUE_SHARE_BYTES ((size_t)1024 * 1024)

@@ -11,7 +11,7 @@
 #include "base/wallet.h"
 #include "formats/audit_kind.h"
 
-struct audit; /* Opaque: state/audit_queue.h creates it. */
+struct audit; /* Opaque: audit/queue.h creates it. */
 
 #define AUDIT_DETAIL_BYTES 384
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue of audit events that are not in the store yet (audit.h, audit_queue.h). */
-#include "state/audit.h"
+/* The queue of audit events that are not in the store yet (audit.h, audit/queue.h). */
+#include "audit/audit.h"
 
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "audit/queue.h"
 #include "base/secret.h"
-#include "state/audit_queue.h"
 
 #define BUCKET_COUNT 1024u
 
