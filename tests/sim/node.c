@@ -11,7 +11,7 @@ uint64_t node_mono_ms(const struct world *w, const struct machine *m) {
 }
 
 uint64_t node_unix_ms(const struct world *w, const struct machine *m) {
-    return service_clock_unix_ms(&m->clock, node_mono_ms(w, m));
+    return state_clock_unix_ms(&m->clock, node_mono_ms(w, m));
 }
 
 static uint64_t wall_ms(const struct world *w, const struct machine *m) {
@@ -156,7 +156,7 @@ void node_boot(struct world *w, struct machine *m) {
     m->last_stats = (struct replica_stats){ 0 };
     m->last_store_stats = (struct store_stats){ 0 };
     memset(m->best, 0, sizeof(m->best));
-    service_clock_init(&m->clock, SKEW_MS, node_mono_ms(w, m), wall_ms(w, m));
+    state_clock_init(&m->clock, SKEW_MS, node_mono_ms(w, m), wall_ms(w, m));
     open_store(w, m);
     open_replica(w, m);
     vote_open(w, m);
@@ -409,7 +409,7 @@ void node_judge(struct world *w, struct machine *m) {
 
 static void check_clock(struct world *w, struct machine *m) {
     int64_t step_ms = 0;
-    bool is_right = service_clock_check(&m->clock, node_mono_ms(w, m), wall_ms(w, m), &step_ms);
+    bool is_right = state_clock_check(&m->clock, node_mono_ms(w, m), wall_ms(w, m), &step_ms);
     if (m->is_clock_right && !is_right) {
         world_count(w, TALLY_CLOCK_STEPPED);
         TRACE(w, "n%u: its clock stepped by %lld ms", m->idx, (long long)step_ms);

@@ -281,7 +281,7 @@ struct machine {
     uint64_t vote_at_ms; /* When consensus is stepped next. */
     struct bootstrap bootstrap;
     struct auth_view *view;
-    struct service_clock clock;
+    struct state_clock clock;
     uint32_t secret;         /* The number of the held one; 0: none. */
     uint32_t pending_secret; /* Of the task that has just ended. */
     uint32_t tx;             /* 1 + the number of the transaction sent last. */

@@ -27,7 +27,7 @@ static void publish_chain_view(struct node *node) {
     const uint64_t list_ttl_ms = lesser(ttl_ms, config->peer_cache_ttl_s * 1000);
     const uint64_t tick_ms = lesser(config->tick_s * 1000, ttl_ms / 2);
     const uint64_t facts_at_ms = atomic_load(&node->facts_at_ms);
-    struct service_chain_view view = { 0 };
+    struct state_chain_view view = { 0 };
     if (facts_at_ms == 0 || node->members_at_ms == 0) {
         return;
     }
@@ -40,7 +40,7 @@ static void publish_chain_view(struct node *node) {
         registry_service_stats(node->env.registry, &stats);
         view.failure = stats.failure;
     }
-    service_status_set_chain(node->env.status, &view);
+    state_status_set_chain(node->env.status, &view);
 }
 
 /* Silence proves nothing to a node that contacts nobody, or whose own network may be at fault. The old nodes
@@ -48,15 +48,15 @@ static void publish_chain_view(struct node *node) {
 __attribute__((noinline)) static void publish_liveness(struct node *node, bool is_chain_stale) {
     struct replica_alive alive[REPLICA_MEMBER_COUNT_MAX];
     uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)service_kv_lock(node->kv);
+    (void)state_store_lock(node->kv);
     const bool is_deaf = !node->env.cfg->is_on_chain || is_chain_stale ||
-                         !service_readiness_allows(&node->env.readiness) ||
+                         !state_readiness_allows(&node->env.readiness) ||
                          (replica_is_held(node->replica, hold) && replica_hold_is_takeover(hold));
     if (is_deaf) {
         replica_note_deaf(node->replica, clock_mono_ms());
     }
     const size_t count = replica_alive(node->replica, alive);
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     if (is_deaf) {
         registry_service_note_deaf(node->env.registry);
     }
@@ -67,9 +67,9 @@ __attribute__((noinline)) static void publish_liveness(struct node *node, bool i
 }
 
 void node_watch_condition(struct node *node) {
-    struct service_degraded state;
+    struct state_degraded state;
     publish_chain_view(node);
-    service_degraded_read(&node->env.shared, node->env.status, clock_mono_ms(), &state);
+    state_degraded_read(&node->env.shared, node->env.status, clock_mono_ms(), &state);
     publish_liveness(node, state.at[DEGRADED_CHAIN_STALE].applies);
     for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state.at[i].applies != ((node->degraded_mask >> i & 1U) != 0)) {

@@ -45,7 +45,7 @@ static RC make_store(struct node *node) {
         .share_bytes = config->store_bytes_max / RESERVE_PART / SHARE_COUNT,
         .reserve_bytes = config->store_bytes_max / RESERVE_PART,
         .hard_bytes_max = config->store_bytes_max * HARD_BYTES_FACTOR,
-        .ciphertext_bytes_max = config->value_bytes_max + SERVICE_SEAL_BYTES,
+        .ciphertext_bytes_max = config->value_bytes_max + STATE_SEAL_BYTES,
         .tombstone_count_max = config->tombstones_per_app_max,
         .tombstone_retention_ms = config->tombstone_retention_ms,
         .clock_skew_ms = config->clock_skew_max_ms,
@@ -56,7 +56,7 @@ static RC make_store(struct node *node) {
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
     TRY(random_bytes(cfg.writer, sizeof(cfg.writer)));
     store_writer_tag(cfg.writer);
-    struct rc rc = service_kv_init(&node->kv, &cfg);
+    struct rc rc = state_store_init(&node->kv, &cfg);
     secret_wipe(&cfg, sizeof(cfg));
     return rc;
 }

@@ -38,13 +38,13 @@ struct node {
     enum node_phase phase;
 
     struct keys_ring *keys;
-    struct service_clock clock;
+    struct state_clock clock;
     atomic_bool is_step_dated; /* The clock has stepped, and the chain confirms the new time. */
-    struct service_kv *kv;
+    struct state_store *kv;
     struct consensus *consensus;
     struct replica *replica; /* Guarded by kv's lock. */
     atomic_bool is_stopping; /* For long polls. */
-    struct service_durability_stats durability_stats;
+    struct state_durability_stats durability_stats;
     atomic_bool is_data_held;
     uint32_t registry_refresh_ms;
     atomic_uint_least64_t facts_at_ms; /* The older of the driver's two reads. Any thread. */

@@ -32,16 +32,16 @@ static RC be_alone(struct node *node) {
     struct replica_now now;
     const struct replica_member self = { .wallet = node->env.wallet,
                                          .url = node->env.cfg->config->node_url };
-    (void)service_lock_now(&node->env.shared, &now);
+    (void)state_lock_now(&node->env.shared, &now);
     replica_set_secret(node->replica, node->env.shared.secret_hash, true);
     struct rc rc = replica_set_members(node->replica, &self, NULL, 0, &now);
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     return rc;
 }
 
 static RC make_status(struct node *node) {
     const struct node_config *config = node->env.cfg->config;
-    struct service_status_cfg cfg = {
+    struct state_status_cfg cfg = {
         .readiness = &node->env.readiness,
         .kv = node->kv,
         .keys = node->keys,
@@ -60,7 +60,7 @@ static RC make_status(struct node *node) {
         .requires_tee_key = config->requires_tee_key,
     };
     memcpy(cfg.master_hash, node->env.shared.secret_hash, sizeof(cfg.master_hash));
-    return service_status_init(&node->env.status, &cfg);
+    return state_status_init(&node->env.status, &cfg);
 }
 
 static void ask_members_cb(void *ctx) {
@@ -100,9 +100,9 @@ static RC make_parts(struct node *node, struct registry **source) {
     if (!node->env.cfg->is_on_chain) {
         node->env.wallet = node->env.cfg->signer.wallet;
     }
-    service_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
+    state_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
     TRY(node_make_data(node));
-    node->env.shared = (struct service_shared){
+    node->env.shared = (struct state_shared){
         .kv = node->kv,
         .replica = node->replica,
         .consensus = node->consensus,
@@ -121,12 +121,12 @@ static RC make_parts(struct node *node, struct registry **source) {
         .read_wait_ms = config->read_wait_ms,
         .durability_stats = &node->durability_stats,
     };
-    TRY(service_owner_init(&node->env.shared.owner));
+    TRY(state_owner_init(&node->env.shared.owner));
     if (!node->env.cfg->is_on_chain) {
         /* A development node has no KMSRegistry, so its own wallet acts as the owner. */
-        const struct service_owner_read owner = { .signer.wallet = node->env.wallet,
-                                                  .until_ms = UINT64_MAX };
-        service_owner_set(node->env.shared.owner, &owner);
+        const struct state_owner_read owner = { .signer.wallet = node->env.wallet,
+                                                .until_ms = UINT64_MAX };
+        state_owner_set(node->env.shared.owner, &owner);
         keys_ring_add(node->keys, node->env.cfg->master_secret->ptr, node->env.shared.secret_hash);
         secret_close(node->env.cfg->master_secret);
     }
@@ -151,7 +151,7 @@ static void pulled_cb(void *ctx) {
 }
 
 static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *arena) {
-    return service_kms_is_genuine(ctx, record, arena);
+    return dispatch_runner_is_genuine(ctx, record, arena);
 }
 
 static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
@@ -159,8 +159,8 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
     const struct peer_service_cfg cfg = {
         .shared = &node->env.shared,
         .worker = { loop, node_post_run, &node->env.post, worker_idx },
-        .limits = peer_limits_of(service_kv_cfg(node->kv), PEER_PAGE_BYTES_MAX),
-        .vote_check = { service_kv_cfg(node->kv)->ciphertext_bytes_max, is_genuine_cb,
+        .limits = peer_limits_of(state_store_cfg(node->kv), PEER_PAGE_BYTES_MAX),
+        .vote_check = { state_store_cfg(node->kv)->ciphertext_bytes_max, is_genuine_cb,
                         node->env.workers[worker_idx].kms },
         .admission = admission_of(&node->env),
         .status = node->env.status,
@@ -178,13 +178,13 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
 static void fit_keys(struct node *node) {
     size_t left_bytes = lock_limit_left_bytes();
     size_t share_bytes = left_bytes / 2 / ((size_t)node->env.cfg->config->workers + 1);
-    node->key_count = keys_apps_fit(share_bytes * 3 / 5, SERVICE_KEYS_PER_WORKER);
-    if (node->key_count < SERVICE_KEYS_PER_WORKER) {
+    node->key_count = keys_apps_fit(share_bytes * 3 / 5, DISPATCH_KEYS_PER_WORKER);
+    if (node->key_count < DISPATCH_KEYS_PER_WORKER) {
         /* Event node.memory: `ulimit -l` allows fewer cached keys. */
         LOG(WARN, "node.memory",
             "locked_kib=%zu keys_per_worker=%" PRIu32
             " of=%u reason=\"the locked-memory limit is too low (ulimit -l)\"",
-            left_bytes / 1024, node->key_count, SERVICE_KEYS_PER_WORKER);
+            left_bytes / 1024, node->key_count, DISPATCH_KEYS_PER_WORKER);
     }
 }
 
@@ -192,7 +192,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     const struct node_config *config = node->env.cfg->config;
     struct node_worker *worker = &node->workers[worker_idx];
     const bool is_plain = worker_idx == config->workers; /* The plain port's comes last. */
-    const struct service_kms_cfg kms = {
+    const struct dispatch_runner_cfg kms = {
         .key_count = node->key_count,
         .env = &node->env,
         .shared = &node->env.shared,
@@ -218,7 +218,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     };
     node->env.worker_count = worker_idx + 1;
     node->env.workers[worker_idx].loop = loop;
-    TRY(service_kms_init(&node->env.workers[worker_idx].kms, &kms));
+    TRY(dispatch_runner_init(&node->env.workers[worker_idx].kms, &kms));
     TRY(make_peer_service(node, worker_idx, loop));
     return authority_init(&worker->authority, &authority);
 }
@@ -332,10 +332,10 @@ static void drain_done_cb(void *ctx) {
 static bool is_handed_over(const struct node *node) {
     struct replica_now now;
     struct status why;
-    const struct store *store = service_lock_now(&node->env.shared, &now);
+    const struct store *store = state_lock_now(&node->env.shared, &now);
     bool is_drained =
         !replica_in_service(node->replica, &why) || replica_is_drained(node->replica, store, &now);
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     return is_drained;
 }
 
@@ -370,9 +370,9 @@ static void drain_cb(uv_timer_t *timer) {
 }
 
 static bool has_others(const struct node *node) {
-    (void)service_kv_lock(node->kv);
+    (void)state_store_lock(node->kv);
     bool has_others = replica_other_count(node->replica) > 0;
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     return has_others;
 }
 
@@ -394,7 +394,7 @@ static void end_cb(void *ctx, int signum, bool is_again) {
     node_set_readiness(&node->env, READINESS_CHECK_STOPPING, "the node is stopping");
     node->drain_at_ms = clock_mono_ms();
     if (has_others(node)) {
-        service_readiness_hand_over(&node->env.readiness);
+        state_readiness_hand_over(&node->env.readiness);
         ASSERT(uv_timer_start(&node->drain_timer, drain_cb, HAND_OVER_LOOK_MS, HAND_OVER_LOOK_MS) ==
                0);
     } else {
@@ -465,7 +465,7 @@ static void close_loop(struct node *node) {
 static void stop_worker(void *arg) {
     struct node_worker *worker = arg;
     const struct dispatch_table *table = &worker->table;
-    service_kms_stop(table->env->workers[table->worker_idx].kms);
+    dispatch_runner_stop(table->env->workers[table->worker_idx].kms);
     peer_service_stop(table->env->workers[table->worker_idx].peer);
     authority_stop(worker->authority);
 }
@@ -483,7 +483,7 @@ static void close_server(struct node *node) {
      * those threads notify. */
     node_on_chain_free(node);
     for (uint32_t i = 0; i < node->env.worker_count; i++) {
-        service_kms_close(&node->env.workers[i].kms);
+        dispatch_runner_close(&node->env.workers[i].kms);
         peer_service_close(&node->env.workers[i].peer);
         authority_close(&node->workers[i].authority);
     }
@@ -508,15 +508,15 @@ static struct rc close_node(struct node *node) {
     features_close(&node->env);
     end_data(node);
     http_recent_close(&node->http.status_page);
-    service_status_close(&node->env.status);
-    service_owner_close(&node->env.shared.owner);
+    state_status_close(&node->env.status);
+    state_owner_close(&node->env.shared.owner);
     consensus_close(&node->consensus);
     replica_close(&node->replica);
-    service_kv_close(&node->kv);
+    state_store_close(&node->kv);
     keys_ring_close(&node->keys);
     node_on_chain_close(node);
     free(node->members);
-    service_readiness_close(&node->env.readiness);
+    state_readiness_close(&node->env.readiness);
     node_post_close(&node->env.post);
     struct rc rc = node->rc;
     free(node);
@@ -536,7 +536,7 @@ RC node_run(const struct node_cfg *cfg, struct registry **source, struct status 
     node->env.cfg = cfg;
     node->env.why = why;
     node->env.started_at_ms = clock_mono_ms();
-    service_readiness_init(&node->env.readiness);
+    state_readiness_init(&node->env.readiness);
     node_post_init(&node->env.post);
     node_on_chain_init(node);
     node->rc = start(node, source);

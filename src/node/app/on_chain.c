@@ -29,8 +29,8 @@ static void reason_cb(void *ctx, const char *reason) {
 
 static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
     struct node *node = ctx;
-    if (!service_is_stranded(&node->env.readiness)) {
-        service_clock_mark(&node->clock, clock_mono_ms());
+    if (!state_is_stranded(&node->env.readiness)) {
+        state_clock_mark(&node->clock, clock_mono_ms());
     }
     const uint64_t hash_at_ms = bootstrap->hashes.as_of_mono_ms;
     const uint64_t entry_at_ms = bootstrap->membership_as_of_ms;
@@ -44,7 +44,7 @@ static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
 
 static void wallet_cb(void *ctx, const struct wallet *wallet) {
     struct node *node = ctx;
-    service_status_set_wallet(node->env.status, wallet);
+    state_status_set_wallet(node->env.status, wallet);
     legacy_set_wallet(node, wallet);
     attest_issuer_renew(attest_issuer_of(&node->env));
     (void)pthread_mutex_lock(&node->chain_mutex);
@@ -55,7 +55,7 @@ static void wallet_cb(void *ctx, const struct wallet *wallet) {
 
 static void url_cb(void *ctx, const char *url) {
     struct node *node = ctx;
-    service_status_set_url(node->env.status, url);
+    state_status_set_url(node->env.status, url);
     (void)pthread_mutex_lock(&node->chain_mutex);
     (void)snprintf(node->named_url, sizeof(node->named_url), "%s", url);
     (void)pthread_mutex_unlock(&node->chain_mutex);
@@ -74,7 +74,7 @@ static void change_worker(void *arg) {
     const struct change *change = arg;
     struct node *node = change->node;
     authority_close_bound(node->workers[change->worker_idx].authority);
-    service_kms_use_secret(node->env.workers[change->worker_idx].kms, change->hash);
+    dispatch_runner_use_secret(node->env.workers[change->worker_idx].kms, change->hash);
     (void)pthread_mutex_lock(&node->chain_mutex);
     node->changing_count--;
     (void)pthread_cond_signal(&node->chain_changed);
@@ -109,13 +109,13 @@ static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     admission_take_gifts(admission_of(&node->env), adopted.hash);
     /* Not at the fetch, which can precede the hash on chain, and so the read of its generations. */
     if (atomic_load(node->env.shared.requires_generations)) {
-        (void)service_kv_lock(node->env.shared.kv);
+        (void)state_store_lock(node->env.shared.kv);
         replica_refuse_takeover(node->env.shared.replica, adopted.hash);
-        service_kv_unlock(node->env.shared.kv, false);
+        state_store_unlock(node->env.shared.kv, false);
     }
     change_workers(node, secret->hash);
     cluster_adopt(node->env.cluster, &adopted);
-    service_status_set_master_hash(node->env.status, secret->hash);
+    state_status_set_master_hash(node->env.status, secret->hash);
     recovery_end_wait(recovery_of(&node->env));
     /* Event bootstrap.secret: A master secret is in use. */
     LOG(INFO, "bootstrap.secret", "adopted replaced=%d new=%d", (int)secret->is_replaced,
@@ -124,13 +124,13 @@ static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
 
 static void kept_cb(void *ctx, const struct bootstrap *bootstrap) {
     const struct node *node = ctx;
-    struct service_kept kept = { .former_count = bootstrap->former_count };
-    _Static_assert(SERVICE_FORMER_COUNT_MAX == BOOTSTRAP_FORMER_COUNT_MAX, "the same ones");
+    struct state_kept kept = { .former_count = bootstrap->former_count };
+    _Static_assert(STATE_FORMER_COUNT_MAX == BOOTSTRAP_FORMER_COUNT_MAX, "the same ones");
     for (size_t i = 0; i < kept.former_count; i++) {
         memcpy(kept.former[i], bootstrap->former[i].bytes, sizeof(kept.former[i]));
     }
     memcpy(kept.next, bootstrap->next.bytes, sizeof(kept.next));
-    service_status_set_kept(node->env.status, &kept);
+    state_status_set_kept(node->env.status, &kept);
 }
 
 /* ---- On the thread that sends the master secret to members ---- */
@@ -199,9 +199,9 @@ static bool take_wallet(struct node *node, const struct wallet *wallet) {
         return false;
     }
     node->env.wallet = *wallet;
-    (void)service_kv_lock(node->kv);
+    (void)state_store_lock(node->kv);
     replica_set_wallet(node->replica, wallet);
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     node->members_at_ms = 0; /* The member list must be filtered again for the new wallet. */
     /* Event identity.wallet: The node's wallet. */
     LOG(INFO, "identity.wallet", "wallet=%s", wallet_format(wallet, text));

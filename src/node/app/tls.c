@@ -23,8 +23,8 @@ static uint64_t verify_now_unix_s(void *ctx) {
  * is out of service, for the peer. */
 static uint64_t verify_other_unix_s(void *ctx, struct status *why) {
     struct node *node = ctx;
-    int64_t step_ms = service_clock_step_ms(&node->clock);
-    if (step_ms == 0 || service_readiness_reason(&node->env.readiness, why)) {
+    int64_t step_ms = state_clock_step_ms(&node->clock);
+    if (step_ms == 0 || state_readiness_reason(&node->env.readiness, why)) {
         return 0;
     }
     bool is_dated = atomic_load(&node->is_step_dated);
@@ -221,7 +221,7 @@ void node_tls_renew(struct node *node) {
     node_set_readiness(&node->env, READINESS_CHECK_IDENTITY,
                        "the wallet's TLS credential is being created");
     node->not_after_unix_s = 0; /* The credential in use is out of date. */
-    service_status_set_tls(node->env.status, 0);
+    state_status_set_tls(node->env.status, 0);
     if (node->renewing) {
         node->renew_again = true;
     } else {
@@ -239,7 +239,7 @@ void node_tls_redate(struct node *node) {
 
 void node_tls_watch(struct node *node, struct tls_config *in_use) {
     node->not_after_unix_s = identity_credential_not_after_unix_s(tls_config_credential(in_use));
-    service_status_set_tls(node->env.status, node->not_after_unix_s);
+    state_status_set_tls(node->env.status, node->not_after_unix_s);
     uint64_t ahead_s = node->env.cfg->config->tls_lifetime_s - BACKDATE_S;
     set_renew_timer(node, ahead_s * 1000 / 2);
 }

@@ -29,16 +29,16 @@ static bool is_step_confirmed(struct node *node) {
     if (!node->env.cfg->is_on_chain) {
         return true; /* There is nothing to compare with. */
     }
-    const struct service_clock_witness chain = {
+    const struct state_clock_witness chain = {
         .mono_ms = node->members->as_of_mono_ms,
         .unix_ms = node->members->as_of_unix_ms,
         .lag_max_ms = node->env.cfg->config->head_stall_s * 1000,
     };
     struct cluster_clocks others;
     cluster_clocks(node->env.cluster, &others);
-    bool is_dated = chain.unix_ms != 0 && service_clock_is_confirmed(&node->clock, &chain);
+    bool is_dated = chain.unix_ms != 0 && state_clock_is_confirmed(&node->clock, &chain);
     atomic_store(&node->is_step_dated, is_dated);
-    int64_t moved_ms = others.step_ms - service_clock_step_ms(&node->clock);
+    int64_t moved_ms = others.step_ms - state_clock_step_ms(&node->clock);
     bool is_compared = others.step_ms != 0 && llabs((long long)moved_ms) <= STEP_MOVES_MS_MAX;
     return is_dated && is_compared &&
            (others.heard_count == 0 || 2 * others.same_count > others.heard_count);
@@ -47,11 +47,11 @@ static bool is_step_confirmed(struct node *node) {
 static void watch_clock(struct node *node) {
     int64_t step_ms = 0;
     uint64_t now_ms = clock_mono_ms();
-    bool is_right = service_clock_check(&node->clock, now_ms, clock_unix_ms(), &step_ms);
+    bool is_right = state_clock_check(&node->clock, now_ms, clock_unix_ms(), &step_ms);
     if (!is_right && is_step_confirmed(node)) {
         /* Event clock.step: The node accepted the new time after a clock step. */
-        LOG(WARN, "clock.step", "taken_over_ms=%" PRId64, service_clock_step_ms(&node->clock));
-        service_clock_take_over(&node->clock, now_ms);
+        LOG(WARN, "clock.step", "taken_over_ms=%" PRId64, state_clock_step_ms(&node->clock));
+        state_clock_take_over(&node->clock, now_ms);
         node_tls_redate(node);
         is_right = true;
     }
@@ -101,7 +101,7 @@ static void tell_living(struct node *node) {
     struct replica_now now;
     struct replica_view view;
     size_t count = 0;
-    (void)service_lock_now(&node->env.shared, &now);
+    (void)state_lock_now(&node->env.shared, &now);
     for (size_t i = 0; i < REPLICA_MEMBER_COUNT_MAX && replica_view(node->replica, i, &now, &view);
          i++) {
         if (view.heard_ms != 0 && now.mono_ms - view.heard_ms < LIVING_MS) {
@@ -112,7 +112,7 @@ static void tell_living(struct node *node) {
     if (node->members->listed_count > node->members->count) {
         count += replica_voter_wallets(node->replica, &living[count]);
     }
-    service_kv_unlock(node->kv, false);
+    state_store_unlock(node->kv, false);
     for (size_t i = 0; i < count; i++) {
         registry_service_hear(node->env.registry, &living[i]);
     }
@@ -125,7 +125,7 @@ static void watch_members(struct node *node) {
     if (registry_service_members(node->env.registry, node->members, &why).err != E_OK) {
         return;
     }
-    service_status_set_members(node->env.status, node->members);
+    state_status_set_members(node->env.status, node->members);
     const bool is_new = (node->members->as_of_mono_ms != node->members_at_ms ||
                          node->members->head_block != node->members_block) &&
                         !wallet_is_zero(&node->env.wallet);
@@ -137,7 +137,7 @@ static void watch_members(struct node *node) {
     }
     /* The others have dropped a revoked node by now, and it exports its data only once it knows that itself. */
     if (is_new && node->driver != NULL && !is_member(node) &&
-        !service_has_standing(&node->env.readiness, STANDING_EXCLUDED)) {
+        !state_has_standing(&node->env.readiness, STANDING_EXCLUDED)) {
         driver_doubt_membership(node->driver);
     }
     features_members(&node->env, node->members, is_new);
@@ -146,7 +146,7 @@ static void watch_members(struct node *node) {
 /* Replicated records may exceed the quotas, but not the hard limits. */
 static void watch_memory(struct node *node) {
     struct store_stats stats = { 0 };
-    service_kv_stats(node->kv, &stats);
+    state_store_stats(node->kv, &stats);
     uint64_t count = stats.refused_counts[STORE_REFUSED_HARD_BYTES] +
                      stats.refused_counts[STORE_REFUSED_WRITERS];
     uint64_t now_ms = clock_mono_ms();
@@ -176,7 +176,7 @@ static void watch_registry(struct node *node) {
         node_set_readiness(&node->env, READINESS_CHECK_REGISTRY, why.text);
         return;
     }
-    service_status_set_members(node->env.status, node->members);
+    state_status_set_members(node->env.status, node->members);
     if (!is_member(node)) {
         char wallet[WALLET_TEXT_BYTES];
         status_set(&why, STATUS_UNAVAILABLE,
@@ -232,7 +232,7 @@ static void watch_cb(uv_timer_t *timer) {
     }
     node_watch_condition(node);
     struct status why;
-    if (node->phase == NODE_STARTING && service_readiness_reason(&node->env.readiness, &why)) {
+    if (node->phase == NODE_STARTING && state_readiness_reason(&node->env.readiness, &why)) {
         node->phase = NODE_SERVING;
         (void)uv_timer_set_repeat(timer, WATCH_MS);
         report_ready(node);
@@ -242,9 +242,9 @@ static void watch_cb(uv_timer_t *timer) {
 void node_watch_start(struct node *node) {
     if (!node->env.cfg->is_on_chain) {
         /* Every start passes through this state for a moment, so it is no warning. */
-        (void)service_readiness_set(&node->env.readiness, READINESS_CHECK_REGISTRY,
-                                    "the registry has not been read yet");
-        (void)service_readiness_set(&node->env.readiness, READINESS_CHECK_STARTING, NULL);
+        (void)state_readiness_set(&node->env.readiness, READINESS_CHECK_REGISTRY,
+                                  "the registry has not been read yet");
+        (void)state_readiness_set(&node->env.readiness, READINESS_CHECK_STARTING, NULL);
     }
     node_set_readiness(&node->env, READINESS_CHECK_STARTING, NULL);
     uint64_t repeat_ms = node->env.cfg->is_on_chain ? WATCH_BECOMING_READY_MS : WATCH_STARTING_MS;
@@ -256,9 +256,9 @@ static void collect_cb(uv_timer_t *timer) {
     struct replica_now now;
     struct store_collected got = { .more = true };
     for (size_t done = 0; done < COLLECT_STEP_MAX && got.more; done += COLLECT_STEP) {
-        struct store *store = service_lock_now(&node->env.shared, &now);
+        struct store *store = state_lock_now(&node->env.shared, &now);
         replica_collect(node->replica, store, COLLECT_STEP, &now, &got);
-        service_kv_unlock(node->kv, false);
+        state_store_unlock(node->kv, false);
     }
 }
 

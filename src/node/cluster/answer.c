@@ -30,8 +30,8 @@ bool peer_has_contract(const struct peer_service *peer, const struct replica_sta
 
 bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
                            const struct replica_state *sender) {
-    const struct service_shared *shared = peer->cfg.shared;
-    const struct service_caller *caller = rpc_call_context(call);
+    const struct state_shared *shared = peer->cfg.shared;
+    const struct dispatch_caller *caller = rpc_call_context(call);
     const atomic_bool *is_required = shared->requires_generations;
     struct status why;
     if (is_required != NULL && atomic_load(is_required) && !peer_has_contract(peer, sender)) {
@@ -61,7 +61,7 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
     struct peer_service *peer = calloc(1, sizeof(*peer));
     ENSURE(peer != NULL, NOMEM);
     peer->cfg = *cfg;
-    const struct service_waits_cfg waits = {
+    const struct dispatch_waits_cfg waits = {
         .kv = cfg->shared->kv,
         .worker = cfg->worker,
         .count_max = PEER_POLL_COUNT_MAX,
@@ -69,7 +69,7 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
     };
     struct rc rc = init_limiter(peer);
     if (rc.err == E_OK) {
-        rc = service_waits_init(&peer->waits, &waits);
+        rc = dispatch_waits_init(&peer->waits, &waits);
     }
     if (rc.err != E_OK) {
         peer_service_close(&peer);
@@ -80,11 +80,11 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
 }
 
 void peer_service_wake(struct peer_service *peer) {
-    service_waits_wake(&peer->waits);
+    dispatch_waits_wake(&peer->waits);
 }
 
 void peer_service_stop(struct peer_service *peer) {
-    service_waits_stop(&peer->waits);
+    dispatch_waits_stop(&peer->waits);
 }
 
 void peer_service_close(struct peer_service **peer) {

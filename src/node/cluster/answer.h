@@ -29,7 +29,7 @@
 #define SHARE_BYTES_MAX 1024
 
 struct admission;
-struct service_status;
+struct state_status;
 struct peer_service; /* Opaque. */
 
 /* A request for the master secret, from a wallet that is a member in the worker's cached view. */
@@ -55,10 +55,10 @@ struct share_answer {
 };
 
 struct peer_service_cfg {
-    const struct service_shared *shared; /* Borrowed until close. */
-    struct service_worker_cfg worker;
-    struct admission *admission;   /* Borrowed until close. NULL: approval is off. */
-    struct service_status *status; /* Has this node's wallet. Borrowed until close. */
+    const struct state_shared *shared; /* Borrowed until close. */
+    struct dispatch_worker_cfg worker;
+    struct admission *admission; /* Borrowed until close. NULL: approval is off. */
+    struct state_status *status; /* Has this node's wallet. Borrowed until close. */
     struct peer_limits limits;
     struct peer_vote_check vote_check; /* Called on this loop. */
     uint32_t page_bytes_max;
@@ -72,7 +72,7 @@ struct peer_service_cfg {
 };
 
 /* Creates a service that the caller owns; *out is NULL on error. The connection context
- * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA, IO. */
+ * (rpc_call_context) of every call must be a struct dispatch_caller. NOMEM, QUOTA, IO. */
 RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *cfg);
 /* On the loop: responds to a request for the master secret, unless its call has ended. */
 void peer_service_shared(struct peer_service *peer, uint64_t id, const struct share_answer *result);

@@ -36,9 +36,9 @@ static RC reserve(struct digests *d, struct arena *arena, size_t entry_count) {
 /* One critical section. AGAIN if the version vector did not fit; *entry_count is then its size. */
 static RC look(const struct peer_service *peer, uint64_t after_app_id, struct digests *d,
                size_t *entry_count) {
-    const struct service_shared *shared = peer->cfg.shared;
+    const struct state_shared *shared = peer->cfg.shared;
     struct replica_now now;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     *entry_count = store_known_count(store);
     bool has_capacity = d->entries != NULL && *entry_count <= d->entry_count_max;
     struct rc rc = has_capacity ? store_known_copy(store, d->entries, d->entry_count_max, &d->known)
@@ -49,7 +49,7 @@ static RC look(const struct peer_service *peer, uint64_t after_app_id, struct di
     }
     replica_own_state(shared->replica, store, &now, &d->state);
     d->is_comparable = replica_is_comparable(shared->replica, store, &now);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return rc;
 }
 

@@ -17,7 +17,7 @@ struct share_wait {
 
 struct peer_service {
     struct peer_service_cfg cfg;
-    struct service_waits waits;
+    struct dispatch_waits waits;
     struct auth_limiter *share_limiter;
     struct share_wait *shares;
     uint32_t share_count;

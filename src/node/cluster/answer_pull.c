@@ -22,7 +22,7 @@
 
 /* One call. On the stack of its handler; copied into the call's arena if it must wait. */
 struct pull {
-    struct service_wait wait; /* First. */
+    struct dispatch_wait wait; /* First. */
     struct peer_service *peer;
     struct rpc_call *call;
     Novakms__V1__PullResponse_Closure closure;
@@ -36,7 +36,7 @@ struct pull {
     bool is_over;
     uint64_t paced_until_ms; /* A page is ready, and is delayed until then; 0: not delayed. */
     bool ignores_merged;     /* The next timed check is soon enough for other nodes' records. */
-    uint64_t seen_own;       /* service_kv_own_changes at the last check. */
+    uint64_t seen_own;       /* state_store_own_changes at the last check. */
     uint64_t seen_last;      /* The end of the log at the last check. */
     uint8_t seen_writer[STORE_WRITER_BYTES]; /* The local incarnation at the last check. */
 };
@@ -88,7 +88,7 @@ static size_t page_bytes_max(const struct pull *pull, const struct replica_page 
 }
 
 static RC begin_reading(const struct pull *pull, struct reading *reading) {
-    const struct service_caller *caller = rpc_call_context(pull->call);
+    const struct dispatch_caller *caller = rpc_call_context(pull->call);
     reading->of.member = &caller->wallet;
     reading->of.known = &pull->request.known;
     reading->of.bytes_max = page_bytes_max(pull, &reading->of.page);
@@ -101,14 +101,14 @@ static RC begin_reading(const struct pull *pull, struct reading *reading) {
 
 /* Reads the remaining sections, locking for each. AGAIN if the store was reset meanwhile. */
 static RC read_rest(const struct pull *pull, struct reading *reading) {
-    struct service_kv *kv = pull->peer->cfg.shared->kv;
+    struct state_store *kv = pull->peer->cfg.shared->kv;
     for (unsigned i = 1; i < PEER_PAGE_STEPS_MAX; i++) {
         if (reading->of.is_ended) {
             return OK;
         }
-        struct store *store = service_kv_lock(kv);
+        struct store *store = state_store_lock(kv);
         struct rc rc = read_step(pull, store, reading);
-        service_kv_unlock(kv, false);
+        state_store_unlock(kv, false);
         TRY(rc);
     }
     return OK;
@@ -121,7 +121,7 @@ static RC fill(const struct pull *pull, const struct reading *reading,
     const struct replica_page *page = &reading->of.page;
     struct arena *arena = rpc_call_arena(pull->call);
     TRY(peer_state_out(&page->state, arena, &out->state));
-    out->state->clock_step_ms = service_clock_step_ms(pull->peer->cfg.shared->clock);
+    out->state->clock_step_ms = state_clock_step_ms(pull->peer->cfg.shared->clock);
     out->requester_incarnation =
         (ProtobufCBinaryData){ STORE_WRITER_BYTES,
                                (uint8_t *)(uintptr_t)page->requester_incarnation };
@@ -188,16 +188,16 @@ static RC reserve(struct pull *pull, size_t entry_count, size_t heard_count) {
 
 /* Locks the store once that memory is sufficient. Returns NULL, unlocked, if memory is out. */
 static struct store *lock_with_capacity(struct pull *pull, struct replica_now *now) {
-    const struct service_shared *shared = pull->peer->cfg.shared;
+    const struct state_shared *shared = pull->peer->cfg.shared;
     for (unsigned i = 0; i < ENTRY_TRIES; i++) {
-        struct store *store = service_lock_now(shared, now);
+        struct store *store = state_lock_now(shared, now);
         size_t entry_count = store_known_count(store) + store_floor_count(store);
         size_t heard_count = HEARD_PER_MEMBER * replica_other_count(shared->replica);
         if (pull->entries != NULL && entry_count <= pull->entry_count_max &&
             heard_count <= pull->heard_count_max) {
             return store;
         }
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
         if (reserve(pull, entry_count, heard_count).err != E_OK) {
             return NULL;
         }
@@ -208,7 +208,7 @@ static struct store *lock_with_capacity(struct pull *pull, struct replica_now *n
 /* Under the lock: decides whether a page that is ready waits for more records. */
 static void pace(struct pull *pull, bool has_page) {
     struct replica *replica = pull->peer->cfg.shared->replica;
-    const struct service_caller *caller = rpc_call_context(pull->call);
+    const struct dispatch_caller *caller = rpc_call_context(pull->call);
     uint64_t now_us = clock_mono_us();
     if (!pull->is_again) {
         replica_pace_request(replica, &caller->wallet, now_us);
@@ -223,7 +223,7 @@ static void pace(struct pull *pull, bool has_page) {
 static void note_seen(struct pull *pull, const struct store *store, enum replica_answer what) {
     pull->ignores_merged = what == REPLICA_ANSWER_WAIT_SHORT ||
                            (pull->is_again && store_log_last(store) != pull->seen_last);
-    pull->seen_own = service_kv_own_changes(pull->peer->cfg.shared->kv);
+    pull->seen_own = state_store_own_changes(pull->peer->cfg.shared->kv);
     pull->seen_last = store_log_last(store);
     memcpy(pull->seen_writer, store_writer(store), STORE_WRITER_BYTES);
 }
@@ -233,7 +233,7 @@ static bool park(struct pull *pull, uint64_t look_at_ms);
 /* Responds or parks the call. Returns false if it could not be parked: call again with is_over. */
 static bool look(struct pull *pull) {
     struct peer_service *peer = pull->peer;
-    const struct service_caller *caller = rpc_call_context(pull->call);
+    const struct dispatch_caller *caller = rpc_call_context(pull->call);
     struct replica_now now;
     struct reading reading = { 0 };
     struct replica_served served;
@@ -263,8 +263,8 @@ static bool look(struct pull *pull) {
     }
     bool is_first = !pull->is_again;
     pull->is_again = true;
-    service_kv_unlock(peer->cfg.shared->kv,
-                      is_first); /* A write may wait for the puller's vector. */
+    state_store_unlock(peer->cfg.shared->kv,
+                       is_first); /* A write may wait for the puller's vector. */
     if (pull->paced_until_ms != 0) {
         return park(pull, pull->paced_until_ms);
     }
@@ -307,17 +307,17 @@ static void decide(struct pull *pull) {
 
 /* ---- Waiting ---- */
 
-static bool is_due_cb(const struct service_wait *wait, const struct store *store) {
+static bool is_due_cb(const struct dispatch_wait *wait, const struct store *store) {
     const struct pull *pull = (const struct pull *)(const void *)wait;
     const struct span then = { pull->seen_writer, STORE_WRITER_BYTES };
-    bool has_news = service_kv_own_changes(pull->peer->cfg.shared->kv) != pull->seen_own ||
+    bool has_news = state_store_own_changes(pull->peer->cfg.shared->kv) != pull->seen_own ||
                     (!pull->ignores_merged && store_log_last(store) != pull->seen_last);
     return (has_news && pull->paced_until_ms == 0) ||
            !span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES }, then) ||
            atomic_load_explicit(pull->peer->cfg.shared->is_stopping, memory_order_relaxed);
 }
 
-static void resume_cb(struct service_wait *wait, bool is_due) {
+static void resume_cb(struct dispatch_wait *wait, bool is_due) {
     struct pull *pull = (struct pull *)(void *)wait;
     (void)is_due;
     pull->is_over = pull->until_ms <= uv_now(pull->peer->cfg.worker.loop) ||
@@ -335,19 +335,19 @@ static bool park(struct pull *pull, uint64_t look_at_ms) {
     if (parked == NULL && may_wait) {
         parked = arena_take(rpc_call_arena(pull->call), sizeof(*parked));
     }
-    if (parked == NULL || !may_wait || !service_waits_has_capacity(&peer->waits, pull->call)) {
+    if (parked == NULL || !may_wait || !dispatch_waits_has_capacity(&peer->waits, pull->call)) {
         return false;
     }
     if (parked != pull) {
         *parked = *pull;
     }
-    parked->wait = (struct service_wait){
+    parked->wait = (struct dispatch_wait){
         .call = pull->call,
         .until_ms = look_at_ms < pull->until_ms ? look_at_ms : pull->until_ms,
         .is_due = is_due_cb,
         .resume = resume_cb,
     };
-    service_waits_add(&peer->waits, &parked->wait);
+    dispatch_waits_add(&peer->waits, &parked->wait);
     return true;
 }
 

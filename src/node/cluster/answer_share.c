@@ -71,7 +71,7 @@ static bool read_key(const struct peer_service *peer,
         status_set(why, STATUS_INVALID_ARGUMENT, "ephemeral_key: must be a P-384 key in DER");
         return false;
     }
-    struct secret_text exchange = { .from = service_status_wallet(peer->cfg.status),
+    struct secret_text exchange = { .from = state_status_wallet(peer->cfg.status),
                                     .to = ask->wallet };
     memcpy(exchange.hash, ask->wanted_hash, sizeof(exchange.hash));
     memcpy(exchange.nonce, ask->nonce, sizeof(exchange.nonce));
@@ -92,7 +92,7 @@ static bool read_key(const struct peer_service *peer,
 static bool start(struct peer_service *peer, struct share_wait *wait,
                   const Novakms__V1__FetchMasterSecretRequest *in,
                   const struct replica_state *state, struct status *why) {
-    const struct service_caller *caller = rpc_call_context(wait->call);
+    const struct dispatch_caller *caller = rpc_call_context(wait->call);
     struct share_question ask = { .worker_idx = peer->cfg.worker.idx,
                                   .id = wait->id,
                                   .wallet = caller->wallet,
@@ -115,7 +115,7 @@ void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecre
                 Novakms__V1__FetchMasterSecretResponse_Closure closure) {
     struct peer_service *peer = peer_service_of(m);
     struct rpc_call *call = m->rpc;
-    const struct service_caller *caller = rpc_call_context(call);
+    const struct dispatch_caller *caller = rpc_call_context(call);
     struct status why = { 0 };
     struct replica_state state;
     if (!check(peer, &caller->wallet, in, &state, &why)) {
@@ -144,8 +144,8 @@ void peer_fetch(const struct method_call *m, const Novakms__V1__FetchMasterSecre
     rpc_call_on_end(call, ended_cb, wait);
 }
 
-static void log_given(const struct service_shared *shared, const struct share_wait *wait) {
-    const struct service_caller *caller = rpc_call_context(wait->call);
+static void log_given(const struct state_shared *shared, const struct share_wait *wait) {
+    const struct dispatch_caller *caller = rpc_call_context(wait->call);
     char detail[sizeof("hash=0x") - 1 + HEX_TEXT_BYTES(REPLICA_HASH_BYTES)] = "hash=0x";
     hex_encode((struct span){ wait->wanted_hash, REPLICA_HASH_BYTES }, detail + strlen(detail));
     const struct audit_event event = { .kind = AUDIT_SECRET_GIVEN,
@@ -162,17 +162,17 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
                    const struct share_answer *answer) {
     struct share_answer copy = *answer;
     struct replica_state state;
-    const struct service_shared *shared = peer->cfg.shared;
+    const struct state_shared *shared = peer->cfg.shared;
     struct replica_now now;
     uint32_t generation = 0;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_note_shared(shared->replica, &now);
     replica_own_state(shared->replica, store, &now, &state);
     (void)keys_generation_find(shared->keys, state.secret_hash, wait->wanted_hash, &generation);
     if (generation == 0) { /* A later generation comes with the state of its root. */
         replica_giver_state(shared->replica, store, wait->wanted_hash, &now, &state);
     }
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     Novakms__V1__FetchMasterSecretResponse out = NOVAKMS__V1__FETCH_MASTER_SECRET_RESPONSE__INIT;
     struct arena *arena = rpc_call_arena(wait->call);
     if (peer_state_out(&state, arena, &out.state).err != E_OK ||

@@ -5,13 +5,13 @@
 
 static RC serve(const struct peer_service *peer, const struct consensus_incoming *incoming,
                 struct arena *arena, struct consensus_response *response) {
-    const struct service_shared *shared = peer->cfg.shared;
+    const struct state_shared *shared = peer->cfg.shared;
     struct consensus_env env = { .replica = shared->replica };
-    env.store = service_lock_now(shared, &env.now);
+    env.store = state_lock_now(shared, &env.now);
     uint64_t epoch = replica_voters_epoch(shared->replica);
     struct rc rc = consensus_serve(shared->consensus, &env, incoming, arena, response);
     bool has_new_voters = replica_voters_epoch(shared->replica) != epoch;
-    service_kv_unlock(shared->kv, has_new_voters);
+    state_store_unlock(shared->kv, has_new_voters);
     if (has_new_voters && peer->cfg.heard != NULL) {
         peer->cfg.heard(peer->cfg.ctx);
     }
@@ -22,7 +22,7 @@ void peer_vote(const struct method_call *m, const Novakms__V1__VoteRequest *in,
                Novakms__V1__VoteResponse_Closure closure) {
     const struct peer_service *peer = peer_service_of(m);
     struct rpc_call *call = m->rpc;
-    const struct service_caller *caller = rpc_call_context(call);
+    const struct dispatch_caller *caller = rpc_call_context(call);
     struct arena *arena = rpc_call_arena(call);
     struct consensus_incoming incoming = { .from = caller->wallet };
     struct status why;

@@ -41,9 +41,9 @@ void cluster_plain(const char *text, char *out, size_t out_bytes) {
  * be lost. */
 static void log_durability_reset(struct cluster *c) {
     struct replica_stats stats;
-    (void)service_kv_lock(c->cfg.shared->kv);
+    (void)state_store_lock(c->cfg.shared->kv);
     replica_stats(c->cfg.shared->replica, &stats);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
     if (stats.durability_reset_count > c->durability_reset_count) {
         /* Event replication.durability_reset: The node serves without the data of enough members. See
          * docs/operators/runbooks/durability-reset.md. */
@@ -59,9 +59,9 @@ static void log_durability_reset(struct cluster *c) {
 static void log_snapshot(struct cluster *c, bool is_complete) {
     if (is_complete && !c->is_complete && c->snapshot_at_us != 0) {
         struct replica_stats stats;
-        (void)service_kv_lock(c->cfg.shared->kv);
+        (void)state_store_lock(c->cfg.shared->kv);
         replica_stats(c->cfg.shared->replica, &stats);
-        service_kv_unlock(c->cfg.shared->kv, false);
+        state_store_unlock(c->cfg.shared->kv, false);
         /* Event replication.snapshot: The node has all data: `records` new records out of `received`, in `us`
          * microseconds. */
         LOG(INFO, "replication.snapshot", "records=%" PRIu64 " received=%" PRIu64 " us=%" PRIu64,
@@ -92,12 +92,12 @@ static void tell_node(struct cluster *c) {
     struct status why;
     uint8_t hold[REPLICA_HOLD_BYTES];
     struct replica_now now;
-    const struct service_shared *shared = c->cfg.shared;
-    (void)service_lock_now(shared, &now);
+    const struct state_shared *shared = c->cfg.shared;
+    (void)state_lock_now(shared, &now);
     bool is_held = replica_is_held(shared->replica, hold);
     bool is_complete = replica_in_service(shared->replica, &why);
     bool is_ready = is_held || (is_complete && replica_is_level(shared->replica, &now, &why));
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (is_ready) {
         why = (struct status){ 0 };
     } else {
@@ -115,19 +115,19 @@ static void tell_node(struct cluster *c) {
 
 void cluster_note_date(struct peer *peer, const Novakms__V1__PeerState *state) {
     int64_t unix_ms = 0;
-    if (state == NULL || state->unix_ms > SERVICE_CLOCK_UNIX_MS_MAX ||
+    if (state == NULL || state->unix_ms > STATE_CLOCK_UNIX_MS_MAX ||
         __builtin_add_overflow((int64_t)state->unix_ms, state->clock_step_ms, &unix_ms) ||
         unix_ms < 0) {
         return;
     }
     peer->date =
-        (struct service_clock_witness){ .mono_ms = clock_mono_ms(), .unix_ms = (uint64_t)unix_ms };
+        (struct state_clock_witness){ .mono_ms = clock_mono_ms(), .unix_ms = (uint64_t)unix_ms };
 }
 
 /* A member whose last response predates the step disagrees until it responds again. */
 static void compare_clocks(struct cluster *c) {
-    const struct service_clock *clock = c->cfg.shared->clock;
-    struct cluster_clocks clocks = { .step_ms = service_clock_step_ms(clock) };
+    const struct state_clock *clock = c->cfg.shared->clock;
+    struct cluster_clocks clocks = { .step_ms = state_clock_step_ms(clock) };
     uint64_t now_ms = clock_mono_ms();
     uint64_t lately_ms = HEARD_INTERVALS * c->cfg.sync_interval_ms;
     for (const struct peer *peer = c->peers; peer != NULL && clocks.step_ms != 0;
@@ -135,7 +135,7 @@ static void compare_clocks(struct cluster *c) {
         if (peer->is_listed && peer->date.mono_ms != 0 &&
             now_ms - peer->date.mono_ms <= lately_ms) {
             clocks.heard_count++;
-            clocks.same_count += service_clock_is_confirmed(clock, &peer->date) ? 1 : 0;
+            clocks.same_count += state_clock_is_confirmed(clock, &peer->date) ? 1 : 0;
         }
     }
     (void)pthread_mutex_lock(&c->mutex);
@@ -156,9 +156,9 @@ static void log_summary(struct cluster *c) {
         return;
     }
     struct replica_stats stats;
-    (void)service_kv_lock(c->cfg.shared->kv);
+    (void)state_store_lock(c->cfg.shared->kv);
     replica_stats(c->cfg.shared->replica, &stats);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
     const struct replica_stats *last = &c->logged;
     if (stats.other_count > 0 && (stats.applied_count != last->applied_count ||
                                   stats.pull_failed_count != last->pull_failed_count ||
@@ -179,11 +179,11 @@ static void log_summary(struct cluster *c) {
 /* Applications need the memory more than the data of former secrets does. */
 static void trim_shelf(struct cluster *c) {
     struct store_stats stats;
-    uint64_t bytes_max = service_kv_cfg(c->cfg.shared->kv)->total_bytes_max;
+    uint64_t bytes_max = state_store_cfg(c->cfg.shared->kv)->total_bytes_max;
     if (c->shelf.count == 0) {
         return;
     }
-    service_kv_stats(c->cfg.shared->kv, &stats);
+    state_store_stats(c->cfg.shared->kv, &stats);
     uint64_t dropped = shelf_trim(&c->shelf, stats.bytes < bytes_max ? bytes_max - stats.bytes : 0);
     if (dropped > 0) {
         /* Event replication.former_data: The node dropped the data of a former secret. See
@@ -363,7 +363,7 @@ struct adoption {
  * state. */
 static void adopt(struct cluster *c, struct cluster_job *job) {
     const struct cluster_secret *secret = ((const struct adoption *)(const void *)job)->secret;
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     if (secret->is_replaced) {
         cluster_stop_serving(c);
     }
@@ -372,12 +372,12 @@ static void adopt(struct cluster *c, struct cluster_job *job) {
     (void)pthread_mutex_unlock(&c->keys_mutex);
     uint64_t now_ms = clock_mono_ms();
     bool was_away = shelf_age_ms(&c->shelf, secret->hash, now_ms) >
-                    service_kv_cfg(shared->kv)->tombstone_retention_ms;
+                    state_store_cfg(shared->kv)->tombstone_retention_ms;
     struct store *other = secret->is_replaced ? cluster_make_store(c, secret->hash) : NULL;
     bool has_former_data = other != NULL && !store_knows_nothing(other);
-    struct store *store = service_kv_lock(shared->kv);
+    struct store *store = state_store_lock(shared->kv);
     if (other != NULL) {
-        service_kv_exchange(shared->kv, &other);
+        state_store_exchange(shared->kv, &other);
     } else if (secret->is_replaced) {
         cluster_empty_store(store);
     }
@@ -385,7 +385,7 @@ static void adopt(struct cluster *c, struct cluster_job *job) {
     if (has_former_data) {
         replica_note_former_data(shared->replica, was_away);
     }
-    service_kv_unlock(shared->kv, true);
+    state_store_unlock(shared->kv, true);
     if (other != NULL) {
         shelf_put(&c->shelf, c->data_hash, &other, now_ms);
     }
@@ -459,10 +459,10 @@ static RC snapshot(void *ctx, const struct registry_members *members, struct sta
     uint64_t until_ms = clock_mono_ms() + SNAPSHOT_WAIT_MS;
     for (;;) {
         uint8_t hold[REPLICA_HOLD_BYTES];
-        (void)service_kv_lock(c->cfg.shared->kv);
+        (void)state_store_lock(c->cfg.shared->kv);
         bool is_complete = replica_is_held(c->cfg.shared->replica, hold) ||
                            replica_in_service(c->cfg.shared->replica, why);
-        service_kv_unlock(c->cfg.shared->kv, false);
+        state_store_unlock(c->cfg.shared->kv, false);
         (void)pthread_mutex_lock(&c->mutex);
         bool is_cancelled = c->is_cancelled;
         (void)pthread_mutex_unlock(&c->mutex);
@@ -520,8 +520,8 @@ static void free_cluster(struct cluster *c) {
 }
 
 static RC start(struct cluster *c) {
-    const struct service_shared *shared = c->cfg.shared;
-    c->scratch_bytes = shared->value_bytes_max + SERVICE_SEAL_BYTES;
+    const struct state_shared *shared = c->cfg.shared;
+    c->scratch_bytes = shared->value_bytes_max + STATE_SEAL_BYTES;
     c->scratch = malloc(c->scratch_bytes);
     ENSURE(c->scratch != NULL, NOMEM);
     TRY(keys_apps_init(&c->keys, shared->keys, APP_COUNT));
@@ -551,7 +551,7 @@ RC cluster_init(struct cluster **out, const struct cluster_cfg *cfg) {
     };
     const struct odyn_cfg odyn = { .base_url = cfg->odyn_url };
     odyn_lease_init(&c->odyn, &odyn);
-    c->limits = peer_limits_of(service_kv_cfg(cfg->shared->kv), PEER_PAGE_BYTES_MAX);
+    c->limits = peer_limits_of(state_store_cfg(cfg->shared->kv), PEER_PAGE_BYTES_MAX);
     c->budget.bytes_max = BUFFER_BYTES_MAX;
     arena_init(&c->in, MESSAGE_BYTES_MAX);
     arena_init(&c->out, MESSAGE_BYTES_MAX);

@@ -28,9 +28,9 @@ struct cluster_report {
 };
 
 struct cluster_cfg {
-    const struct service_shared *shared; /* This and `proxy` are borrowed until close. */
-    const struct net_proxy *proxy;       /* For connections to the members. */
-    struct admission *admission;         /* Likewise. NULL: approval is off. */
+    const struct state_shared *shared; /* This and `proxy` are borrowed until close. */
+    const struct net_proxy *proxy;     /* For connections to the members. */
+    struct admission *admission;       /* Likewise. NULL: approval is off. */
     const char *odyn_url;
     const char *own_url;       /* Used while the registry has no URL for this node. May be empty. */
     uint64_t sync_interval_ms; /* DATA_SYNC_INTERVAL_SECONDS. */

@@ -90,7 +90,7 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
 
 static void start(struct cluster *c, struct cluster_job *job) {
     struct fetching *f = (struct fetching *)(void *)job;
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct replica_state state;
     f->peer = cluster_reach(c, f->member);
     if (f->peer == NULL || f->peer->channel == NULL) {
@@ -100,9 +100,9 @@ static void start(struct cluster *c, struct cluster_job *job) {
         return;
     }
     struct replica_now now;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     Novakms__V1__FetchMasterSecretRequest request = NOVAKMS__V1__FETCH_MASTER_SECRET_REQUEST__INIT;
     ProtobufCService *service =
         rpc_channel_service(f->peer->channel, &novakms__v1__peer_service__descriptor);
@@ -135,9 +135,9 @@ static void note_giver(const struct fetching *f) {
     if (cfg->admission != NULL) {
         admission_note_gift(cfg->admission, &f->gift);
     } else if (f->generation == NULL) {
-        (void)service_lock_now(cfg->shared, &now);
+        (void)state_lock_now(cfg->shared, &now);
         replica_note_giver(cfg->shared->replica, f->gift.root, &f->gift.state, &now);
-        service_kv_unlock(cfg->shared->kv, false);
+        state_store_unlock(cfg->shared->kv, false);
     }
 }
 

@@ -33,7 +33,7 @@ bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state) 
 
 bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state) {
     static const uint8_t none[KEYS_HASH_BYTES];
-    const struct service_shared *shared = peer->cluster->cfg.shared;
+    const struct state_shared *shared = peer->cluster->cfg.shared;
     const bool has_hash = state != NULL && state->generation_hash.len == KEYS_HASH_BYTES;
     return shared->shares_branch_cb == NULL ||
            shared->shares_branch_cb(shared->branch_ctx, &peer->wallet, peer->cluster->data_hash,

@@ -23,12 +23,12 @@ struct peer {
     struct cluster *cluster;
     struct wallet wallet;
     char url[URL_NORMAL_BYTES];
-    struct rpc_channel *channel;       /* NULL if there is none; see `why`. */
-    uint32_t pull_ticket;              /* The ticket of the latest pull. */
-    uint64_t pull_call;                /* That pull's call on the channel. */
-    const char *why;                   /* Why no connection is possible, or NULL. */
-    struct service_clock_witness date; /* Its wall clock at its last response; zero if none. */
-    uint64_t liveness_at_ms;           /* When the open request of liveness.c was sent, or 0. */
+    struct rpc_channel *channel;     /* NULL if there is none; see `why`. */
+    uint32_t pull_ticket;            /* The ticket of the latest pull. */
+    uint64_t pull_call;              /* That pull's call on the channel. */
+    const char *why;                 /* Why no connection is possible, or NULL. */
+    struct state_clock_witness date; /* Its wall clock at its last response; zero if none. */
+    uint64_t liveness_at_ms;         /* When the open request of liveness.c was sent, or 0. */
     bool is_listed;
     bool has_contract;      /* Its last response named this node's KMSGenerations contract. */
     bool was_off_branch;    /* Its last response failed cluster_shares_branch. */

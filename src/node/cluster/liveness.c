@@ -11,9 +11,9 @@
 #define TIMEOUT_MS 3000u
 
 void cluster_note_alive(const struct cluster *c, const struct wallet *member, uint64_t at_ms) {
-    (void)service_kv_lock(c->cfg.shared->kv);
+    (void)state_store_lock(c->cfg.shared->kv);
     replica_note_alive(c->cfg.shared->replica, member, at_ms);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
 }
 
 static void on_status(const Novakms__V1__GetStatusResponse *response, void *closure_data) {

@@ -231,7 +231,7 @@ static const struct auth_instance *own_entry(const struct registry_members *memb
 
 void cluster_take_members(struct cluster *c, const struct wallet *wallet,
                           const struct registry_members *members) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct listing listing;
     if (!list_members(c, wallet, members, &listing)) {
         /* Event replication.members: The member list is unusable, and the previous list stays in effect. */
@@ -247,7 +247,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     }
     const struct replica_member self = { *wallet, url, own->id };
     struct replica_now now;
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     struct rc rc =
         replica_set_members(shared->replica, &self, listing.members, listing.count, &now);
     bool is_counted = own->id != 0 && members->listed_count > 0;
@@ -256,7 +256,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
         replica_note_unread(shared->replica);
     }
     replica_set_head(shared->replica, members->head_block, members->as_of_unix_ms);
-    service_kv_unlock(shared->kv, true);
+    state_store_unlock(shared->kv, true);
     if (rc.err != E_OK) {
         LOG_LIMITED(ERROR, "replication.members", "count=%zu err=%s", listing.count,
                     err_name(rc.err));

@@ -44,13 +44,13 @@ static void *take_items(const struct reading *r, const char *field, size_t count
 /* The consensus module checks the time. */
 static bool stamp_in(const struct reading *r, const char *field, const Novakms__V1__Stamp *in,
                      struct store_stamp *out) {
-    const struct service_stamp_cfg any_date = { .now_unix_ms = STORE_UNIX_MS_MAX };
-    return service_check_stamp(field, in, &any_date, out, r->why);
+    const struct dispatch_stamp_cfg any_date = { .now_unix_ms = STORE_UNIX_MS_MAX };
+    return dispatch_check_stamp(field, in, &any_date, out, r->why);
 }
 
 static bool value_in(const struct reading *r, const Novakms__V1__Proposal *in,
                      struct consensus_proposal *out) {
-    out->ciphertext = service_span(in->sealed);
+    out->ciphertext = dispatch_span(in->sealed);
     out->parent_hlc = in->parent_hlc;
     out->expires_unix_ms = in->expires_unix_ms;
     if (!stamp_in(r, "proposal.version", in->version, &out->version)) {
@@ -77,9 +77,9 @@ static bool proposal_in(const struct reading *r, const Novakms__V1__Proposal *in
         return refuse(r, "proposal: is missing, or has no app_id");
     }
     *out = (struct consensus_proposal){ .app_id = in->app_id,
-                                        .key = service_span(in->key),
+                                        .key = dispatch_span(in->key),
                                         .ballot = in->ballot };
-    return service_check_key(out->key, r->why) && (!has_value || value_in(r, in, out));
+    return dispatch_check_key(out->key, r->why) && (!has_value || value_in(r, in, out));
 }
 
 static bool ask_in(const struct reading *r, const Novakms__V1__Ask *in, struct consensus_ask *out) {
@@ -158,7 +158,7 @@ struct item {
 static Novakms__V1__Stamp *stamp_out(const struct store_stamp *stamp, Novakms__V1__Stamp *out) {
     novakms__v1__stamp__init(out);
     out->hlc = stamp->hlc;
-    out->writer = service_bytes((struct span){ stamp->writer, sizeof(stamp->writer) });
+    out->writer = dispatch_bytes((struct span){ stamp->writer, sizeof(stamp->writer) });
     return store_stamp_is_none(stamp) ? NULL : out;
 }
 
@@ -166,9 +166,9 @@ static Novakms__V1__Proposal *proposal_out(const struct consensus_proposal *p, s
     Novakms__V1__Proposal *out = &item->proposal;
     novakms__v1__proposal__init(out);
     out->app_id = p->app_id;
-    out->key = service_bytes(p->key);
+    out->key = dispatch_bytes(p->key);
     out->ballot = p->ballot;
-    out->sealed = service_bytes(p->ciphertext);
+    out->sealed = dispatch_bytes(p->ciphertext);
     out->version = stamp_out(&p->version, &item->version);
     out->parent_hlc = p->parent_hlc;
     out->expires_unix_ms = p->expires_unix_ms;

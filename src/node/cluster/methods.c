@@ -5,7 +5,7 @@
 
 static RC check_member(struct method_call *m, const void *in) {
     (void)in;
-    const struct service_caller *caller = rpc_call_context(m->rpc);
+    const struct dispatch_caller *caller = rpc_call_context(m->rpc);
     const struct tls *tls = rpc_call_tls(m->rpc);
     if (!caller->is_kms_member) {
         return FAIL_FOR(&m->why, DENIED, NOT_A_MEMBER, "only members of the cluster may call this");
@@ -18,7 +18,7 @@ static RC check_member(struct method_call *m, const void *in) {
 }
 
 static RC check_admitted(struct method_call *m, const Novakms__V1__PeerState *state) {
-    const struct service_caller *caller = rpc_call_context(m->rpc);
+    const struct dispatch_caller *caller = rpc_call_context(m->rpc);
     TRY(check_member(m, state));
     return peer_is_admitted(peer_service_of(m)->cfg.admission, &caller->wallet, state)
                ? OK

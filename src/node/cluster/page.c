@@ -52,7 +52,7 @@ static bool is_forged(struct cluster *c, const struct store_remote *record) {
     }
     return record->app_id == 0 || record->ciphertext.len > c->scratch_bytes ||
            keys_apps_get(c->keys, record->app_id, &keys).err != E_OK ||
-           !service_seal_is_good(&keys->seal, record, c->scratch);
+           !state_seal_is_good(&keys->seal, record, c->scratch);
 }
 
 static void check_records(struct cluster *c, struct peer_page *page) {
@@ -75,7 +75,7 @@ bool cluster_is_genuine(struct cluster *c, const struct store_remote *record) {
 
 static void merge(struct cluster_page *p) {
     struct cluster *c = p->cluster;
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct replica_merging merging = { .arrival = p->arrival,
                                        .records = p->page.records,
                                        .count = p->page.count };
@@ -83,11 +83,11 @@ static void merge(struct cluster_page *p) {
     check_records(c, &p->page);
     while (goes_on) {
         struct replica_now now;
-        struct store *store = service_lock_now(shared, &now);
+        struct store *store = state_lock_now(shared, &now);
         uint64_t last = store_log_last(store);
         goes_on = replica_merge(shared->replica, store, &merging, &now);
-        service_kv_note_merged(shared->kv, store_log_last(store) - last);
-        service_kv_unlock(shared->kv, !goes_on);
+        state_store_note_merged(shared->kv, store_log_last(store) - last);
+        state_store_unlock(shared->kv, !goes_on);
     }
 }
 
@@ -111,14 +111,14 @@ void cluster_empty_store(struct store *store) {
 
 struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KEYS_HASH_BYTES]) {
     struct store *store = NULL;
-    struct store_cfg cfg = *service_kv_cfg(c->cfg.shared->kv);
+    struct store_cfg cfg = *state_store_cfg(c->cfg.shared->kv);
     make_writer(cfg.writer);
     struct rc rc = store_init(&store, &cfg);
     secret_wipe(&cfg, sizeof(cfg));
     if (rc.err != E_OK) {
         return NULL;
     }
-    uint64_t unix_ms = service_clock_unix_ms(c->cfg.shared->clock, clock_mono_ms());
+    uint64_t unix_ms = state_clock_unix_ms(c->cfg.shared->clock, clock_mono_ms());
     rc = shelf_restore(&c->shelf, hash, store, unix_ms);
     if (rc.err != E_OK) {
         LOG(WARN, "replication.former_data", "dropped reason=\"%s\"", err_text(rc.err));
@@ -128,18 +128,18 @@ struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KE
 }
 
 static void begin_again(struct cluster *c, const struct wallet *wallet, const char *why) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     char text[WALLET_TEXT_BYTES];
     cluster_stop_serving(c);
     struct replica_now now;
     uint8_t writer[STORE_WRITER_BYTES];
     make_writer(writer);
-    struct store *store = service_lock_now(shared, &now);
+    struct store *store = state_lock_now(shared, &now);
     const struct store_kept kept = replica_begin_again(shared->replica, store, writer, &now);
     struct store_merged merged;
     struct rc rc = backup_horizon_raise(store, kept.last_hlc, now.unix_ms, &merged);
     (void)rc; /* Without the mark, a client that has read a kept record waits, and gets may_miss. */
-    service_kv_unlock(shared->kv, true);
+    state_store_unlock(shared->kv, true);
     /* Event replication.reset: The node drops its data and fetches it again. */
     LOG(WARN, "replication.reset", "peer=%s reason=\"%s\" kept_records=%" PRIu64,
         wallet_format(wallet, text), why, kept.count);
@@ -153,9 +153,9 @@ static void ask_ahead(struct cluster_page *p) {
                          c->page_bytes <= AHEAD_BYTES_MAX;
          i++) {
         struct replica_now now;
-        (void)service_lock_now(c->cfg.shared, &now);
+        (void)state_lock_now(c->cfg.shared, &now);
         bool is_wanted = replica_ahead(c->cfg.shared->replica, &p->arrival, &now, &todo);
-        service_kv_unlock(c->cfg.shared->kv, false);
+        state_store_unlock(c->cfg.shared->kv, false);
         if (is_wanted) {
             cluster_pull(c, &todo);
         }
@@ -165,14 +165,14 @@ static void ask_ahead(struct cluster_page *p) {
 /* Returns true if the page's records must be merged. */
 static bool begin(struct cluster_page *p) {
     struct cluster *c = p->cluster;
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct status why;
     char text[WALLET_TEXT_BYTES];
     struct replica_now now;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     enum replica_verdict verdict =
         replica_page_begin(shared->replica, store, &p->arrival, &now, &why);
-    service_kv_unlock(shared->kv, true); /* The page may acknowledge writes. */
+    state_store_unlock(shared->kv, true); /* The page may acknowledge writes. */
     switch (verdict) {
     case REPLICA_TAKE:
         return true;

@@ -34,17 +34,17 @@ void cluster_pull_failed(struct cluster *c, uint32_t ticket, bool is_starting, c
     struct replica_now now;
     char plain[STATUS_TEXT_BYTES];
     cluster_plain(reason, plain, sizeof(plain));
-    (void)service_lock_now(c->cfg.shared, &now);
+    (void)state_lock_now(c->cfg.shared, &now);
     replica_pull_failed(c->cfg.shared->replica, ticket, is_starting, plain, &now);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
     cluster_soon(c);
 }
 
 static void digest_failed(struct cluster *c, uint32_t ticket) {
     struct replica_now now;
-    (void)service_lock_now(c->cfg.shared, &now);
+    (void)state_lock_now(c->cfg.shared, &now);
     replica_digest_failed(c->cfg.shared->replica, ticket, &now);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
 }
 
 /* ---- Pull ---- */
@@ -77,24 +77,24 @@ static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data)
 
 /* Builds the request, with the local version vector in c->out. */
 static RC make_request(struct cluster *c, uint32_t ticket, struct replica_request *request) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct rc rc = ERR(TOO_BIG);
     for (unsigned i = 0; i < TRIES && rc.err == E_TOO_BIG; i++) {
-        struct store *store = service_kv_lock(shared->kv);
+        struct store *store = state_store_lock(shared->kv);
         size_t count = store_known_count(store) + ENTRY_SPARE_COUNT;
         size_t heard_count =
             HEARD_PER_MEMBER * replica_other_count(shared->replica) + ENTRY_SPARE_COUNT;
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
         struct store_known_entry *entries = arena_take(&c->out, count * sizeof(*entries));
         struct replica_heard *heard = arena_take(&c->out, heard_count * sizeof(*heard));
         ENSURE(entries != NULL && heard != NULL, NOMEM);
         const struct replica_ask ask = { ticket, entries, count };
         struct replica_now now;
-        store = service_lock_now(shared, &now);
+        store = state_lock_now(shared, &now);
         rc = replica_pull_request(shared->replica, store, &ask, &now, request);
         request->heard = heard;
         request->heard_count = replica_heard_copy(shared->replica, heard, heard_count);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
     }
     return rc;
 }
@@ -122,9 +122,9 @@ static void note_snapshot(struct cluster *c) {
         return;
     }
     struct replica_stats stats;
-    (void)service_kv_lock(c->cfg.shared->kv);
+    (void)state_store_lock(c->cfg.shared->kv);
     replica_stats(c->cfg.shared->replica, &stats);
-    service_kv_unlock(c->cfg.shared->kv, false);
+    state_store_unlock(c->cfg.shared->kv, false);
     c->snapshot_at_us = clock_mono_us();
     c->snapshot_record_count = stats.record_count;
     c->snapshot_applied_count = stats.applied_count;
@@ -176,7 +176,7 @@ void cluster_pull(struct cluster *c, const struct replica_todo *todo) {
 
 static void take_digests(struct cluster *c, uint32_t ticket,
                          const Novakms__V1__GetDigestResponse *in) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct peer_digests page;
     struct status why = { 0 };
     if (!peer_digests_in(in, &c->limits, &c->in, &page, &why)) {
@@ -190,9 +190,9 @@ static void take_digests(struct cluster *c, uint32_t ticket,
                                             .count = page.count,
                                             .more = page.more };
     struct replica_now now;
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     replica_digest_end(shared->replica, &theirs, &now);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
 }
 
 static void on_digest(const Novakms__V1__GetDigestResponse *answer, void *closure_data) {
@@ -210,13 +210,13 @@ static void on_digest(const Novakms__V1__GetDigestResponse *answer, void *closur
 
 /* Takes ownership of op, which the closure frees. */
 static void send_digest(struct cluster *c, struct op *op, uint64_t after_app_id) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct replica_state state;
     Novakms__V1__GetDigestRequest request = NOVAKMS__V1__GET_DIGEST_REQUEST__INIT;
     struct replica_now now;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     ProtobufCService *service =
         rpc_channel_service(op->peer->channel, &novakms__v1__peer_service__descriptor);
     struct rc rc = peer_state_out(&state, &c->out, &request.state);
@@ -245,13 +245,13 @@ static void start_digest(struct cluster *c, const struct replica_todo *todo) {
 /* ---- The pump ---- */
 
 uint64_t cluster_pump(struct cluster *c) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct replica_todo todo = { 0 };
     for (unsigned i = 0; i < TODOS_MAX; i++) {
         struct replica_now now;
-        const struct store *store = service_lock_now(shared, &now);
+        const struct store *store = state_lock_now(shared, &now);
         replica_next(shared->replica, store, &now, &todo);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
         switch (todo.kind) {
         case REPLICA_IDLE:
             return todo.at_ms;

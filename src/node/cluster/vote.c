@@ -13,18 +13,18 @@ struct vote_call {
     uint64_t ticket;
 };
 
-static void lock_env(const struct service_shared *shared, struct consensus_env *env) {
+static void lock_env(const struct state_shared *shared, struct consensus_env *env) {
     env->replica = shared->replica;
-    env->store = service_lock_now(shared, &env->now);
+    env->store = state_lock_now(shared, &env->now);
 }
 
 static void take_response(struct cluster *c, uint64_t ticket,
                           const struct consensus_response *response) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct consensus_env env;
     lock_env(shared, &env);
     consensus_take_response(shared->consensus, &env, ticket, response);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     cluster_soon(c);
 }
 
@@ -69,14 +69,14 @@ static RC send_request(struct cluster *c, const struct consensus_outgoing *outgo
 }
 
 uint64_t cluster_pump_votes(struct cluster *c) {
-    const struct service_shared *shared = c->cfg.shared;
+    const struct state_shared *shared = c->cfg.shared;
     struct consensus_env env;
     struct consensus_progress progress;
     struct consensus_outgoing outgoing;
     lock_env(shared, &env);
     consensus_step(shared->consensus, &env, &progress);
     bool has_request = consensus_next_request(shared->consensus, &env, &c->out, &outgoing);
-    service_kv_unlock(shared->kv, progress.has_changed);
+    state_store_unlock(shared->kv, progress.has_changed);
     for (unsigned i = 0; has_request; i++) {
         if (send_request(c, &outgoing).err != E_OK) {
             take_response(c, outgoing.ticket, NULL);
@@ -88,7 +88,7 @@ uint64_t cluster_pump_votes(struct cluster *c) {
         }
         lock_env(shared, &env);
         has_request = consensus_next_request(shared->consensus, &env, &c->out, &outgoing);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
     }
     return progress.next_at_ms;
 }

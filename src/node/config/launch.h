@@ -21,7 +21,7 @@ struct node_ready {
     struct wallet wallet;
 };
 
-struct service_shared;
+struct state_shared;
 
 struct node_cfg {
     const struct node_config *config;
@@ -35,7 +35,7 @@ struct node_cfg {
     atomic_bool *chain_stop; /* The stop flag of *source. The node sets it at shutdown. */
     struct identity_signer signer;
     struct secret *master_secret; /* KDF_MASTER_BYTES. The node copies and closes it. */
-    struct service_development development;
+    struct state_development development;
     /* Called once, on the controlling thread, when the node first serves. An error stops the
      * node. May be NULL. */
     RC (*ready_cb)(void *ctx, const struct node_ready *ready, struct status *why);
@@ -43,7 +43,7 @@ struct node_cfg {
      * controlling thread's loop to save the data. An error stops the node. loop and shared are
      * borrowed until data_end_cb. If it is NULL, the data is lost at exit. */
     RC(*data_begin_cb)
-    (void *ctx, uv_loop_t *loop, const struct service_shared *shared, struct status *why);
+    (void *ctx, uv_loop_t *loop, const struct state_shared *shared, struct status *why);
     /* Called when the store no longer changes and the loop has ended, also after a failed start.
      * May be NULL. */
     RC (*data_end_cb)(void *ctx, struct status *why);

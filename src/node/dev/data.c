@@ -30,7 +30,7 @@
 struct dev_data {
     char path[PATH_MAX];
     char beside[PATH_MAX]; /* The temporary file. */
-    const struct service_shared *shared;
+    const struct state_shared *shared;
     uv_loop_t *loop;
     uv_timer_t timer;
     uv_work_t work;
@@ -41,13 +41,13 @@ struct dev_data {
 };
 
 static uint64_t now_unix_ms(const struct dev_data *data) {
-    return service_clock_unix_ms(data->shared->clock, clock_mono_ms());
+    return state_clock_unix_ms(data->shared->clock, clock_mono_ms());
 }
 
 static uint64_t log_last(const struct dev_data *data) {
-    const struct store *store = service_kv_lock(data->shared->kv);
+    const struct store *store = state_store_lock(data->shared->kv);
     uint64_t last = store_log_last(store);
-    service_kv_unlock(data->shared->kv, false);
+    state_store_unlock(data->shared->kv, false);
     return last;
 }
 
@@ -61,12 +61,12 @@ static bool is_saved(const struct dev_data *data) {
 
 static RC write_chunks(struct dev_data *data, struct backup_file *file, const struct xaes_key *key,
                        struct status *why) {
-    struct service_backup backup = { .key = key, .header = &file->header };
+    struct backup_steps backup = { .key = key, .header = &file->header };
     while (!backup.is_whole) {
         AUTO(arena_close) struct arena arena = { 0 };
         arena_init(&arena, CHUNK_BYTES_MAX);
         backup.now_unix_ms = now_unix_ms(data);
-        TRY(service_backup_take(data->shared->kv, &backup, &arena, why));
+        TRY(backup_take_step(data->shared->kv, &backup, &arena, why));
         TRY(backup_file_add(file, backup.chunks, why));
     }
     data->written_last = backup.position.head.next;
@@ -132,8 +132,8 @@ static bool may_wait(const struct dev_data *data) {
     const struct store_log_query query = { .since = data->written_last,
                                            .bytes_max = SIZE_MAX,
                                            .record_count_max = AUDIT_RECORD_COUNT_MAX };
-    struct rc rc = store_log_read(service_kv_lock(data->shared->kv), &query, records, &page);
-    service_kv_unlock(data->shared->kv, false);
+    struct rc rc = store_log_read(state_store_lock(data->shared->kv), &query, records, &page);
+    state_store_unlock(data->shared->kv, false);
     bool is_audit = rc.err == E_OK && page.count > 0 && !page.more;
     for (size_t i = 0; i < page.count && is_audit; i++) {
         is_audit = records[i].app_id == STORE_AUDIT_ID;
@@ -183,7 +183,7 @@ static RC stage(struct dev_data *data, struct reading *reading, struct status *w
     /* Records keep their versions, unless the file has none or the clock has gone back. */
     const bool is_rewrite = reading->file.header.version == BACKUP_VERSION_1 ||
                             reading->end.unix_ms > now_unix_ms(data);
-    const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
+    const struct backup_restorer_cfg cfg = { .limits = state_store_cfg(data->shared->kv),
                                              .header = &reading->file.header,
                                              .end = &reading->end,
                                              .is_rewrite = is_rewrite,
@@ -205,7 +205,7 @@ static RC apply(struct dev_data *data, struct backup_restorer *restorer, struct 
         if (backup_restorer_phase(restorer) == BACKUP_CHECKED) {
             backup_restorer_commit(restorer, STORE_STAMP_NONE);
         }
-        TRY(service_backup_restore_step(data->shared->kv, restorer, &step, why));
+        TRY(backup_restore_step(data->shared->kv, restorer, &step, why));
     }
     return OK;
 }
@@ -286,7 +286,7 @@ void dev_data_close(struct dev_data **data) {
     *data = NULL;
 }
 
-RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct service_shared *shared,
+RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct state_shared *shared,
                   struct status *why) {
     data->shared = shared;
     data->loop = loop;

@@ -22,7 +22,7 @@ void dev_data_close(struct dev_data **data);
 /* Loads the file into the store, and starts saving changes. An unreadable file is renamed, and
  * its new name is logged. QUOTA: the data exceeds the node's limits; the file is unchanged, and
  * *why names the limit. loop and shared are borrowed until dev_data_end. */
-RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct service_shared *shared,
+RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct state_shared *shared,
                   struct status *why);
 /* Saves the last changes. Call it after the node has stopped serving and the loop has ended.
  * Does nothing if dev_data_begin has not succeeded. IO, with *why. */

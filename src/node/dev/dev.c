@@ -371,7 +371,7 @@ static void watch_cb(uv_timer_t *timer) {
     }
 }
 
-static RC data_begin_cb(void *ctx, uv_loop_t *loop, const struct service_shared *shared,
+static RC data_begin_cb(void *ctx, uv_loop_t *loop, const struct state_shared *shared,
                         struct status *why) {
     struct dev *dev = ctx;
     ASSERT(uv_timer_init(loop, &dev->watch_timer) == 0);
@@ -397,10 +397,9 @@ static RC data_end_cb(void *ctx, struct status *why) {
     return dev_data_end(dev->data, why);
 }
 
-static struct service_development describe(const struct dev *dev,
-                                           const struct node_config *config) {
-    struct service_development out = { .secret = "Random: keys change at the next start",
-                                       .data = "In memory only: lost when the node stops" };
+static struct state_development describe(const struct dev *dev, const struct node_config *config) {
+    struct state_development out = { .secret = "Random: keys change at the next start",
+                                     .data = "In memory only: lost when the node stops" };
     if (dev->is_dir_given) {
         out.secret = "From <code>master.key</code> in the node's directory";
         out.data = "Saved in the node's directory every few seconds";

@@ -5,36 +5,37 @@
 
 #include "dispatch/values.h"
 
-static struct replica_absence prove(const struct service_worker *worker,
-                                    const struct service_call *call) {
+static struct replica_absence prove(const struct dispatch_worker *worker,
+                                    const struct dispatch_call *call) {
     struct replica_absence absence;
-    (void)service_kv_lock(worker->shared->kv);
+    (void)state_store_lock(worker->shared->kv);
     replica_prove_absence(worker->shared->replica, call->absence_moment, &absence);
-    service_kv_unlock(worker->shared->kv, false);
+    state_store_unlock(worker->shared->kv, false);
     return absence;
 }
 
-bool service_has_proof(const struct service_worker *worker, const struct service_call *call) {
+bool dispatch_has_proof(const struct dispatch_worker *worker, const struct dispatch_call *call) {
     return call->absence_moment != 0 && prove(worker, call).is_proven;
 }
 
-enum service_outcome service_seek_proof(struct service_worker *worker, struct service_call *call) {
+enum dispatch_outcome dispatch_seek_proof(struct dispatch_worker *worker,
+                                          struct dispatch_call *call) {
     if (call->absence_moment == 0) {
-        (void)service_kv_lock(worker->shared->kv);
+        (void)state_store_lock(worker->shared->kv);
         call->absence_moment = replica_ask_absence(worker->shared->replica);
-        service_kv_unlock(worker->shared->kv, false);
+        state_store_unlock(worker->shared->kv, false);
         if (prove(worker, call).is_proven) {
-            return SERVICE_ANSWERED;
+            return DISPATCH_ANSWERED;
         }
     }
     if (!call->is_unproven) {
-        call->awaited = SERVICE_AWAITS_ABSENCE;
-        return SERVICE_WAITS;
+        call->awaited = DISPATCH_AWAITS_ABSENCE;
+        return DISPATCH_WAITS;
     }
     const struct replica_absence absence = prove(worker, call);
     status_set(&call->why, STATUS_UNAVAILABLE,
                "the key has no value on this node, but only %" PRIu32 " of %" PRIu32
                " members confirmed in time that no write is missing",
                absence.asked_count, absence.needed_count);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }

@@ -7,22 +7,22 @@
 #include "dispatch/values.h"
 #include "state/moment.h"
 
-bool service_is_mixed_release(const struct service_worker *worker,
-                              const struct service_call *call) {
+bool dispatch_is_mixed_release(const struct dispatch_worker *worker,
+                               const struct dispatch_call *call) {
     if (call->agreements != NULL) {
         return false;
     }
-    const struct store *store = service_kv_lock(worker->shared->kv);
+    const struct store *store = state_store_lock(worker->shared->kv);
     enum replica_agreement agreement = replica_agreement(worker->shared->replica, store);
-    service_kv_unlock(worker->shared->kv, false);
+    state_store_unlock(worker->shared->kv, false);
     return agreement == REPLICA_AGREEMENT_OLD_RELEASE;
 }
 
-void service_agreement_collect(const struct service_shared *shared, struct arena *arena,
-                               struct service_agreement *open, struct service_written *written) {
-    (void)service_kv_lock(shared->kv);
+void dispatch_agreement_collect(const struct state_shared *shared, struct arena *arena,
+                                struct dispatch_agreement *open, struct state_written *written) {
+    (void)state_store_lock(shared->kv);
     consensus_give_up(shared->consensus, open->op);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     /* A complete operation belongs to its caller alone, so the value is copied outside the lock. */
     open->result = *consensus_result(open->op);
     const struct span ciphertext = open->result.ciphertext;
@@ -44,9 +44,9 @@ void service_agreement_collect(const struct service_shared *shared, struct arena
         written->may_be_written || outcome == CONSENSUS_WRITTEN || outcome == CONSENSUS_UNKNOWN;
 }
 
-static struct service_agreement *find(const struct service_call *call,
-                                      const struct consensus_call *what) {
-    struct service_agreement *at = call->agreements;
+static struct dispatch_agreement *find(const struct dispatch_call *call,
+                                       const struct consensus_call *what) {
+    struct dispatch_agreement *at = call->agreements;
     while (at != NULL && (at->kind != what->kind || !span_equal(at->key, what->key))) {
         at = at->next;
     }
@@ -54,10 +54,10 @@ static struct service_agreement *find(const struct service_call *call,
 }
 
 /* Returns false with call->why set if the operation cannot start. */
-static bool begin_locked(const struct service_shared *shared, struct service_call *call,
-                         struct consensus_call *what, struct service_agreement *made) {
+static bool begin_locked(const struct state_shared *shared, struct dispatch_call *call,
+                         struct consensus_call *what, struct dispatch_agreement *made) {
     struct consensus_env env = { .replica = shared->replica };
-    env.store = service_lock_now(shared, &env.now);
+    env.store = state_lock_now(shared, &env.now);
     /* With half of its time left, a client can still try another node. */
     uint64_t now_ms = env.now.mono_ms;
     what->give_up_at_ms =
@@ -65,39 +65,39 @@ static bool begin_locked(const struct service_shared *shared, struct service_cal
     bool has_majority = replica_can_agree(shared->replica, &call->why);
     struct rc rc = has_majority ? consensus_begin(shared->consensus, &env, what, &made->op) : OK;
     bool is_done = made->op != NULL && consensus_result(made->op) != NULL;
-    service_kv_unlock(shared->kv, is_done);
+    state_store_unlock(shared->kv, is_done);
     if (rc.err == E_QUOTA) {
         status_set(&call->why, STATUS_UNAVAILABLE,
                    "too many conditional calls are in progress on this node; try again");
     } else if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
+        (void)dispatch_fail_internal(call, rc);
     }
     bool has_begun = made->op != NULL;
     if (is_done) {
-        service_agreement_collect(shared, call->arena, made, &call->written);
+        dispatch_agreement_collect(shared, call->arena, made, &call->written);
     }
     return has_begun;
 }
 
-static bool begin(struct service_worker *worker, struct service_call *call,
+static bool begin(struct dispatch_worker *worker, struct dispatch_call *call,
                   const struct consensus_call *plain) {
     struct consensus_call what = *plain;
     what.app_id = call->caller->app_id;
-    what.after_hlc = service_stamp_to_follow(worker, call).hlc;
-    struct service_agreement *made = arena_take(call->arena, sizeof(*made) + what.key.len);
+    what.after_hlc = dispatch_stamp_to_follow(worker, call).hlc;
+    struct dispatch_agreement *made = arena_take(call->arena, sizeof(*made) + what.key.len);
     struct rc rc = made == NULL ? ERR(NOMEM) : OK;
     if (made != NULL && what.kind == CONSENSUS_PUT) {
-        rc = service_seal_value(worker, call, what.key, plain->ciphertext, &what.ciphertext);
+        rc = dispatch_seal_value(worker, call, what.key, plain->ciphertext, &what.ciphertext);
     }
     if (made == NULL || rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
+        (void)dispatch_fail_internal(call, rc);
         return false;
     }
     uint8_t *key = (uint8_t *)(made + 1);
     memcpy(key, what.key.ptr, what.key.len);
-    *made = (struct service_agreement){ .next = call->agreements,
-                                        .kind = what.kind,
-                                        .key = { key, what.key.len } };
+    *made = (struct dispatch_agreement){ .next = call->agreements,
+                                         .kind = what.kind,
+                                         .key = { key, what.key.len } };
     if (!begin_locked(worker->shared, call, &what, made)) {
         return false;
     }
@@ -105,33 +105,33 @@ static bool begin(struct service_worker *worker, struct service_call *call,
     return true;
 }
 
-static enum service_outcome report(struct service_worker *worker, struct service_call *call,
-                                   struct service_agreement *done, struct service_value *out) {
+static enum dispatch_outcome report(struct dispatch_worker *worker, struct dispatch_call *call,
+                                    struct dispatch_agreement *done, struct dispatch_value *out) {
     const struct consensus_result *result = &done->result;
-    *out = (struct service_value){ .is_found = result->has_value,
-                                   .version = result->version,
-                                   .stamp = result->stamp,
-                                   .expires_unix_ms = result->expires_unix_ms };
+    *out = (struct dispatch_value){ .is_found = result->has_value,
+                                    .version = result->version,
+                                    .stamp = result->stamp,
+                                    .expires_unix_ms = result->expires_unix_ms };
     switch (result->outcome) {
     case CONSENSUS_FOUND:
         if (!result->has_value) {
-            return SERVICE_ANSWERED;
+            return DISPATCH_ANSWERED;
         }
-        done->is_plain =
-            done->is_plain || service_open_value(worker, call, done->key, &done->value, &call->why);
+        done->is_plain = done->is_plain ||
+                         dispatch_open_value(worker, call, done->key, &done->value, &call->why);
         if (done->is_plain) {
-            out->plain = service_span(service_plain(&done->value));
-            return SERVICE_ANSWERED;
+            out->plain = dispatch_span(dispatch_plain(&done->value));
+            return DISPATCH_ANSWERED;
         }
         break;
     case CONSENSUS_WRITTEN:
         if (!result->is_durable) {
             call->written.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-            service_note_written(call, &result->stamp);
+            dispatch_note_written(call, &result->stamp);
         }
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     case CONSENSUS_REFUSED:
-        service_explain_refusal(worker, call, result->refusal, &call->why);
+        dispatch_explain_refusal(worker, call, result->refusal, &call->why);
         break;
     case CONSENSUS_UNAVAILABLE:
         status_set(&call->why, STATUS_UNAVAILABLE, "%s: %s",
@@ -145,21 +145,21 @@ static enum service_outcome report(struct service_worker *worker, struct service
                    "the write may have taken effect, or may still do so: %s", result->reason);
         break;
     }
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
-                                   const struct consensus_call *what, struct service_value *out,
-                                   bool *is_written) {
-    struct service_agreement *known = find(call, what);
+enum dispatch_outcome dispatch_agree(struct dispatch_worker *worker, struct dispatch_call *call,
+                                     const struct consensus_call *what, struct dispatch_value *out,
+                                     bool *is_written) {
+    struct dispatch_agreement *known = find(call, what);
     if (known == NULL) {
         if (!begin(worker, call, what)) {
-            return SERVICE_FAILED;
+            return DISPATCH_FAILED;
         }
         known = call->agreements;
     }
-    if (service_agreement_is_open(known)) {
-        return SERVICE_WAITS;
+    if (dispatch_agreement_is_open(known)) {
+        return DISPATCH_WAITS;
     }
     *is_written = known->result.outcome == CONSENSUS_WRITTEN;
     return report(worker, call, known, out);

@@ -8,26 +8,26 @@
 #include "dispatch/call.h"
 
 /* One operation of a call. */
-struct service_agreement {
-    struct service_agreement *next;
+struct dispatch_agreement {
+    struct dispatch_agreement *next;
     enum consensus_kind kind;
     struct span key;         /* In the arena. */
     struct consensus_op *op; /* NULL once the result is collected. */
     struct consensus_result result;
-    struct service_kv_value value; /* The value found; encrypted until is_plain. */
+    struct state_store_value value; /* The value found; encrypted until is_plain. */
     bool is_plain;
 };
 
 /* Returns true if the call's newest operation has no result yet. Accepts NULL. Takes no lock. */
-static inline bool service_agreement_is_open(const struct service_agreement *newest) {
+static inline bool dispatch_agreement_is_open(const struct dispatch_agreement *newest) {
     return newest != NULL && newest->op != NULL;
 }
 /* Returns true if that operation is a write, open or not. Accepts NULL. Takes no lock. */
-static inline bool service_agreement_is_write(const struct service_agreement *newest) {
+static inline bool dispatch_agreement_is_write(const struct dispatch_agreement *newest) {
     return newest != NULL && newest->kind != CONSENSUS_GET;
 }
 /* Ends an open operation, giving up if it is not complete. Copies its result, and a value that it found
  * into the arena. Sets written->may_be_written unless it is certain that nothing was written. Must be
  * called for every open operation before the call ends. */
-void service_agreement_collect(const struct service_shared *shared, struct arena *arena,
-                               struct service_agreement *open, struct service_written *written);
+void dispatch_agreement_collect(const struct state_shared *shared, struct arena *arena,
+                                struct dispatch_agreement *open, struct state_written *written);

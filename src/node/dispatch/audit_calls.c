@@ -25,16 +25,16 @@ static struct span name_of(const ProtobufCMessage *request) {
     return strchr(name, '#') != NULL ? stem : (struct span){ stem.ptr, stem.len + selector_len };
 }
 
-void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
-                           const ProtobufCMessage *request, const struct status *why) {
+void dispatch_audit_failure(const struct dispatch_worker *worker, const struct dispatch_call *call,
+                            const ProtobufCMessage *request, const struct status *why) {
     if (worker->counter == NULL || call->is_unauthenticated) {
         return;
     }
-    struct audit_event event = service_audit_event(call, AUDIT_CALL_FAILED);
+    struct audit_event event = dispatch_audit_event(call, AUDIT_CALL_FAILED);
     char detail[AUDIT_DETAIL_BYTES];
     (void)snprintf(detail, sizeof(detail), "code=%.32s reason=\"%.200s\"", status_name(why->code),
                    why->text);
     event.name = name_of(request);
     event.detail = span_str(detail);
-    service_audit_count(worker, &event);
+    dispatch_audit_count(worker, &event);
 }

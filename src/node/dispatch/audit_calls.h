@@ -6,9 +6,9 @@
 #include "audit/counter.h"
 #include "dispatch/records.h"
 
-static inline struct audit_event service_audit_event(const struct service_call *call,
-                                                     enum audit_kind kind) {
-    const struct service_caller *caller = call->caller;
+static inline struct audit_event dispatch_audit_event(const struct dispatch_call *call,
+                                                      enum audit_kind kind) {
+    const struct dispatch_caller *caller = call->caller;
     return (struct audit_event){ .kind = kind,
                                  .app_id = caller->app_id,
                                  .wallet = caller->wallet,
@@ -17,8 +17,8 @@ static inline struct audit_event service_audit_event(const struct service_call *
                                  .method = call->method };
 }
 
-static inline void service_audit_count(const struct service_worker *worker,
-                                       const struct audit_event *event) {
+static inline void dispatch_audit_count(const struct dispatch_worker *worker,
+                                        const struct audit_event *event) {
     if (!audit_counter_add(worker->counter, event)) {
         audit_add(worker->shared->audit, event);
     }
@@ -26,18 +26,18 @@ static inline void service_audit_count(const struct service_worker *worker,
 
 /* Counts a use of a path, a key or a secret, or with an empty name a call. Anybody can ask for a published key,
  * so such calls are not the application's. */
-static inline void service_audit_use(const struct service_worker *worker,
-                                     const struct service_call *call, enum audit_kind kind,
-                                     struct span name, uint32_t number) {
+static inline void dispatch_audit_use(const struct dispatch_worker *worker,
+                                      const struct dispatch_call *call, enum audit_kind kind,
+                                      struct span name, uint32_t number) {
     if (worker->counter == NULL || call->is_unauthenticated) {
         return;
     }
-    struct audit_event event = service_audit_event(call, kind);
+    struct audit_event event = dispatch_audit_event(call, kind);
     event.name = name;
     event.number = number;
-    service_audit_count(worker, &event);
+    dispatch_audit_count(worker, &event);
 }
 
 /* Counts a failed call or item of a batch, with the reason and the key or secret that the request names. */
-void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
-                           const ProtobufCMessage *request, const struct status *why);
+void dispatch_audit_failure(const struct dispatch_worker *worker, const struct dispatch_call *call,
+                            const ProtobufCMessage *request, const struct status *why);

@@ -35,7 +35,7 @@
 
 /* A connection that has proved its wallet. */
 struct session {
-    struct service_caller caller; /* Must be first: rpc keeps it as the session's context. */
+    struct dispatch_caller caller; /* Must be first: rpc keeps it as the session's context. */
     struct authority *authority;
     struct rpc_session *net;
     struct session *prev; /* In the list of parked sessions, or of bound ones. */
@@ -332,7 +332,7 @@ static void closed_cb(void *ctx, struct rpc_session *net) {
         auth_view_unpin(authority->view, &session->caller.wallet, now_ms(authority));
     }
     if (session->unproven_app_id != 0) {
-        service_status_close_unproven(authority->cfg.status, session->unproven_app_id);
+        state_status_close_unproven(authority->cfg.status, session->unproven_app_id);
     }
     free(session);
 }
@@ -407,8 +407,8 @@ static const char *tee_key_fault(const struct identity_tee_peer *peer, struct sp
  * envelopes need the same key. */
 static bool check_tee_key(struct session *session, const struct rpc_call *call,
                           struct status *why) {
-    const struct service_caller *caller = &session->caller;
-    struct service_status *status = session->authority->cfg.status;
+    const struct dispatch_caller *caller = &session->caller;
+    struct state_status *status = session->authority->cfg.status;
     const struct tls *tls = rpc_call_tls(call);
     if (caller->is_kms_member || tls == NULL) {
         return true;
@@ -421,12 +421,12 @@ static bool check_tee_key(struct session *session, const struct rpc_call *call,
     if (session->unproven_app_id == 0) {
         char wallet[WALLET_TEXT_BYTES];
         session->unproven_app_id = caller->app_id;
-        service_status_open_unproven(status, caller->app_id);
+        state_status_open_unproven(status, caller->app_id);
         /* Event auth.tee_key: A client did not prove its enclave key. */
         LOG_LIMITED(DEBUG, "auth.tee_key", "wallet=%s app=%" PRIu64 " reason=\"%s\"",
                     wallet_format(&caller->wallet, wallet), caller->app_id, fault);
     }
-    if (!service_status_cfg(status)->requires_tee_key) {
+    if (!state_status_cfg(status)->requires_tee_key) {
         return true;
     }
     count_refusal(session->authority, "no proof of the enclave key");
@@ -443,10 +443,10 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
     const struct method_row *row = rpc_call_rule(call);
     bool is_peer_call = row->caller == METHOD_BY_MEMBER;
     enum auth_role role = is_peer_call ? AUTH_PEER : AUTH_CALLER;
-    bool may_go_on = is_recheck ? service_readiness_allows(authority->cfg.readiness)
-                                : service_readiness_admits(authority->cfg.readiness);
+    bool may_go_on = is_recheck ? state_readiness_allows(authority->cfg.readiness)
+                                : state_readiness_admits(authority->cfg.readiness);
     if (row->states != METHOD_WHILE_ALWAYS && !may_go_on) {
-        if (service_readiness_reason(authority->cfg.readiness, why)) {
+        if (state_readiness_reason(authority->cfg.readiness, why)) {
             status_set(why, STATUS_UNAVAILABLE,
                        "the node was not in service a moment ago; try again");
         }
@@ -479,7 +479,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
 
 static bool is_serving_cb(void *ctx) {
     const struct authority *authority = ctx;
-    return service_readiness_admits(authority->cfg.readiness);
+    return state_readiness_admits(authority->cfg.readiness);
 }
 
 /* ---- The timer ---- */

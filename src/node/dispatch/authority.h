@@ -20,8 +20,8 @@ struct authority_cfg {
     struct node_post *post; /* All pointers here are borrowed until authority_close. */
     struct registry_service *registry;
     enum registry_urgency unknown_urgency; /* The priority of lookups of unknown wallets. */
-    struct service_readiness *readiness;
-    struct service_status
+    struct state_readiness *readiness;
+    struct state_status
         *status; /* Says whether enclave keys are required, and counts connections without one. */
     uint64_t kms_app_id;
     uint32_t rate_limit_per_minute; /* 0: off. */
@@ -34,7 +34,7 @@ struct authority_cfg {
  * runs. NOMEM, IO. */
 RC authority_init(struct authority **out, const struct authority_cfg *cfg);
 /* Returns the callbacks for the RPC server. They set each session's context to a struct
- * service_caller, and expect a struct method_row as each method's rule. */
+ * dispatch_caller, and expect a struct method_row as each method's rule. */
 struct rpc_authority authority_ops(struct authority *authority);
 /* Binds the connection of an application's call to the present master secret and, unless app_id is 0, to that app. */
 void authority_bind(const struct rpc_call *call, uint64_t app_id);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a RESUMABLE handler (method.h) works with, independent of the transport. It takes a request and its
  * caller, and produces a response or an error, or asks to wait. It runs on one worker's thread; struct
- * service_shared holds what all workers share. */
+ * state_shared holds what all workers share. */
 #pragma once
 
 #include <novakms/v1/keys.pb-c.h>
@@ -17,39 +17,39 @@
 #include "keys/named.h"
 #include "state/shared.h"
 
-#define SERVICE_PATH_BYTES_MAX 1024u
-#define SERVICE_CONTEXT_BYTES_MAX 1024u
+#define DISPATCH_PATH_BYTES_MAX 1024u
+#define DISPATCH_CONTEXT_BYTES_MAX 1024u
 /* The limit of both path and context with takes_old_paths. The longest derivation takes about a
  * millisecond. */
-#define SERVICE_OLD_PATH_BYTES_MAX 4096u
-#define SERVICE_KEY_LENGTH_DEFAULT 32u
-#define SERVICE_LIST_LIMIT_DEFAULT 100u
-#define SERVICE_LIST_LIMIT_MAX 1000u
-#define SERVICE_BATCH_COUNT_MAX 256u
+#define DISPATCH_OLD_PATH_BYTES_MAX 4096u
+#define DISPATCH_KEY_LENGTH_DEFAULT 32u
+#define DISPATCH_LIST_LIMIT_DEFAULT 100u
+#define DISPATCH_LIST_LIMIT_MAX 1000u
+#define DISPATCH_BATCH_COUNT_MAX 256u
 /* The total length of a batch's keys. That much occupies a worker for a few milliseconds. */
-#define SERVICE_BATCH_KEY_BYTES_MAX 32768u
+#define DISPATCH_BATCH_KEY_BYTES_MAX 32768u
 
 struct audit_counter; /* audit/counter.h */
 struct feature_env;   /* dispatch/feature.h */
 
 /* One worker's view. */
-struct service_worker {
-    const struct service_shared *shared;
+struct dispatch_worker {
+    const struct state_shared *shared;
     const struct feature_env *env; /* For feature_state. NULL if the worker serves no client. */
     struct keys_apps *keys;
-    bool takes_old_paths; /* See struct service_kms_cfg. */
+    bool takes_old_paths; /* See struct dispatch_runner_cfg. */
     bool is_for_node;     /* It serves no client, and may use the cluster's namespace. */
     struct random_nonces nonces;
-    struct keys_named *named;    /* NULL if the worker does not serve KeyService. */
-    struct service_turns *turns; /* NULL: slow work runs at once. */
-    struct service_lease lease;
+    struct keys_named *named;     /* NULL if the worker does not serve KeyService. */
+    struct dispatch_turns *turns; /* NULL: slow work runs at once. */
+    struct dispatch_lease lease;
     struct audit_counter *counter;  /* NULL: calls are not audited. */
-    void (*ask_members)(void *ctx); /* See struct service_kms_cfg. */
+    void (*ask_members)(void *ctx); /* See struct dispatch_runner_cfg. */
     void *ctx;
 };
 
 /* The caller, according to the current registry state. */
-struct service_caller {
+struct dispatch_caller {
     struct wallet wallet;
     uint64_t app_id;
     uint64_t version_id;
@@ -62,31 +62,31 @@ struct service_caller {
     uint64_t issued_unix_ms;
 };
 
-enum service_outcome {
-    SERVICE_ANSWERED, /* The response is filled; its parts are in the arena. */
-    SERVICE_FAILED,   /* why is set. */
-    SERVICE_WAITS,    /* Call the method again when the wait for `awaited` has ended. */
+enum dispatch_outcome {
+    DISPATCH_ANSWERED, /* The response is filled; its parts are in the arena. */
+    DISPATCH_FAILED,   /* why is set. */
+    DISPATCH_WAITS,    /* Call the method again when the wait for `awaited` has ended. */
 };
 
 /* What a call waits for. */
-enum service_awaited {
-    SERVICE_AWAITS_SHOWN,   /* This node has the writes in `shown`. A timeout sets may_miss. */
-    SERVICE_AWAITS_ABSENCE, /* replica_prove_absence succeeds. A timeout sets is_unproven. */
-    SERVICE_AWAITS_ACKS,    /* service_is_durable holds. A timeout sets is_over. */
-    SERVICE_AWAITS_PAUSE,   /* pause_until_ms comes, or the responding members have pause_stamp. */
-    SERVICE_AWAITS_TURN,    /* It is the app's turn. */
+enum dispatch_awaited {
+    DISPATCH_AWAITS_SHOWN,   /* This node has the writes in `shown`. A timeout sets may_miss. */
+    DISPATCH_AWAITS_ABSENCE, /* replica_prove_absence succeeds. A timeout sets is_unproven. */
+    DISPATCH_AWAITS_ACKS,    /* state_is_durable holds. A timeout sets is_over. */
+    DISPATCH_AWAITS_PAUSE,   /* pause_until_ms comes, or the responding members have pause_stamp. */
+    DISPATCH_AWAITS_TURN,    /* It is the app's turn. */
     /* The open operation in `agreements` is decided. Handlers do not set this value: dispatch does, if
-     * service_agreement_is_open. */
-    SERVICE_AWAITS_AGREEMENT,
+     * dispatch_agreement_is_open. */
+    DISPATCH_AWAITS_AGREEMENT,
 };
 
-struct service_agreement;   /* dispatch/agreement.h */
-struct service_record_call; /* dispatch/records.c */
+struct dispatch_agreement;   /* dispatch/agreement.h */
+struct dispatch_record_call; /* dispatch/records.c */
 
-struct service_call {
-    const struct service_caller *caller; /* Borrowed. */
-    struct arena *arena;                 /* Borrowed; lives until the response is sent. */
-    const char *method;                  /* Static; for the audit log. May be NULL. */
+struct dispatch_call {
+    const struct dispatch_caller *caller; /* Borrowed. */
+    struct arena *arena;                  /* Borrowed; lives until the response is sent. */
+    const char *method;                   /* Static; for the audit log. May be NULL. */
     uint64_t now_unix_ms;
     uint64_t deadline_at_ms; /* Monotonic. */
     size_t answer_bytes_max; /* Of the packed response. */
@@ -98,23 +98,22 @@ struct service_call {
     struct status why;
     struct store_stamp stamp;       /* Of the delete that NOT_FOUND read, or none. */
     struct store_stamp version;     /* Of the value that made a condition fail, or none. */
-    struct service_shown shown;     /* The caller's timestamps, which SERVICE_WAITS waits for. */
+    struct state_shown shown;       /* The caller's timestamps, which DISPATCH_WAITS waits for. */
     bool is_write;                  /* The call writes after the wait. */
-    enum service_awaited awaited;   /* With SERVICE_WAITS. */
+    enum dispatch_awaited awaited;  /* With DISPATCH_WAITS. */
     uint64_t pause_until_ms;        /* Monotonic. */
     struct store_stamp pause_stamp; /* None: the pause does not end early. */
     /* In and out: the moment since which members must have been pulled. 0: none was asked. */
     uint64_t absence_moment;
     /* In and out: what the call has written. A resumed call does not write it again. */
-    struct service_written written;
+    struct state_written written;
     /* In and out: the call's conditional writes and linearizable reads, newest first; or NULL. */
-    struct service_agreement *agreements;
-    struct service_record_call *records; /* In and out: the progress of records.h; or NULL. */
-    void *state;                         /* In and out: the method's own, in the arena; or NULL. */
+    struct dispatch_agreement *agreements;
+    struct dispatch_record_call *records; /* In and out: the progress of records.h; or NULL. */
+    void *state;                          /* In and out: the method's own, in the arena; or NULL. */
 };
 
-/* Declares the handler service_<name>, which fills the initialized *out. */
-#define SERVICE_HANDLER(name, request, response)                                                  \
-    enum service_outcome service_##name(struct service_worker *worker, struct service_call *call, \
-                                        const Novakms__V1__##request *in,                         \
-                                        Novakms__V1__##response *out)
+/* Declares a handler, which fills the initialized *out. */
+#define DISPATCH_HANDLER(name, request, response)                                          \
+    enum dispatch_outcome name(struct dispatch_worker *worker, struct dispatch_call *call, \
+                               const Novakms__V1__##request *in, Novakms__V1__##response *out)

@@ -9,9 +9,9 @@
 /* Reserved for the key that encrypts stored values. */
 #define RESERVED_PATH "data_key"
 
-static bool check_path(const struct service_worker *worker, struct span path, struct status *why) {
+static bool check_path(const struct dispatch_worker *worker, struct span path, struct status *why) {
     uint32_t bytes_max =
-        worker->takes_old_paths ? SERVICE_OLD_PATH_BYTES_MAX : SERVICE_PATH_BYTES_MAX;
+        worker->takes_old_paths ? DISPATCH_OLD_PATH_BYTES_MAX : DISPATCH_PATH_BYTES_MAX;
     if (path.len == 0 || path.len > bytes_max) {
         status_set(why, STATUS_INVALID_ARGUMENT, "path: has %zu bytes; it must have 1 to %u",
                    path.len, bytes_max);
@@ -27,11 +27,11 @@ static bool check_path(const struct service_worker *worker, struct span path, st
     return false;
 }
 
-bool service_check_derive(const struct service_worker *worker, const Novakms__V1__DeriveRequest *in,
-                          struct status *why) {
+bool dispatch_check_derive(const struct dispatch_worker *worker,
+                           const Novakms__V1__DeriveRequest *in, struct status *why) {
     uint32_t context_bytes_max =
-        worker->takes_old_paths ? SERVICE_OLD_PATH_BYTES_MAX : SERVICE_CONTEXT_BYTES_MAX;
-    if (!check_path(worker, service_span(in->path), why)) {
+        worker->takes_old_paths ? DISPATCH_OLD_PATH_BYTES_MAX : DISPATCH_CONTEXT_BYTES_MAX;
+    if (!check_path(worker, dispatch_span(in->path), why)) {
         return false;
     }
     if (in->context.len > context_bytes_max) {
@@ -40,18 +40,18 @@ bool service_check_derive(const struct service_worker *worker, const Novakms__V1
     } else if (in->length > KDF_KEY_BYTES_MAX) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "length: is %" PRIu32 "; it must be 1 to %d, or 0 for %u", in->length,
-                   KDF_KEY_BYTES_MAX, SERVICE_KEY_LENGTH_DEFAULT);
+                   KDF_KEY_BYTES_MAX, DISPATCH_KEY_LENGTH_DEFAULT);
     } else if (in->kdf != NOVAKMS__V1__KDF__KDF_NOVA_V1 &&
                in->kdf != NOVAKMS__V1__KDF__KDF_NOVA_V2) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "kdf: is %d; it must be KDF_NOVA_V1 (0) or KDF_NOVA_V2 (1)", (int)in->kdf);
     } else {
-        return service_check_generation(in->generation, why);
+        return dispatch_check_generation(in->generation, why);
     }
     return false;
 }
 
-bool service_check_generation(uint32_t generation, struct status *why) {
+bool dispatch_check_generation(uint32_t generation, struct status *why) {
     if (generation <= GENERATION_MAX) {
         return true;
     }
@@ -60,8 +60,8 @@ bool service_check_generation(uint32_t generation, struct status *why) {
     return false;
 }
 
-bool service_check_in_use(const struct service_worker *worker, uint32_t generation,
-                          struct status *why) {
+bool dispatch_check_in_use(const struct dispatch_worker *worker, uint32_t generation,
+                           struct status *why) {
     if (keys_apps_has_generation(worker->keys, generation)) {
         return true;
     }
@@ -73,7 +73,7 @@ bool service_check_in_use(const struct service_worker *worker, uint32_t generati
     return false;
 }
 
-bool service_check_key(struct span key, struct status *why) {
+bool dispatch_check_key(struct span key, struct status *why) {
     if (key.len >= 1 && key.len <= STORE_KEY_BYTES_MAX) {
         return true;
     }
@@ -82,7 +82,7 @@ bool service_check_key(struct span key, struct status *why) {
     return false;
 }
 
-bool service_check_value(struct span value, uint64_t value_bytes_max, struct status *why) {
+bool dispatch_check_value(struct span value, uint64_t value_bytes_max, struct status *why) {
     if (value.len <= value_bytes_max) {
         return true;
     }
@@ -91,7 +91,7 @@ bool service_check_value(struct span value, uint64_t value_bytes_max, struct sta
     return false;
 }
 
-bool service_check_ttl(uint64_t ttl_ms, struct status *why) {
+bool dispatch_check_ttl(uint64_t ttl_ms, struct status *why) {
     if (ttl_ms <= STORE_TTL_MS_MAX) {
         return true;
     }
@@ -101,26 +101,26 @@ bool service_check_ttl(uint64_t ttl_ms, struct status *why) {
     return false;
 }
 
-static uint32_t other_count(const struct service_shared *shared) {
-    (void)service_kv_lock(shared->kv);
+static uint32_t other_count(const struct state_shared *shared) {
+    (void)state_store_lock(shared->kv);
     uint32_t count = replica_other_count(shared->replica);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return count;
 }
 
 /* The message goes to the client; operators find the same one in /status. */
-static bool check_quorum(const struct service_shared *shared, struct status *why) {
-    (void)service_kv_lock(shared->kv);
+static bool check_quorum(const struct state_shared *shared, struct status *why) {
+    (void)state_store_lock(shared->kv);
     bool can = replica_can_agree(shared->replica, why);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (!can) {
         status_lead(why, "durability: QUORUM cannot be met here: ");
     }
     return can;
 }
 
-bool service_check_durability(const struct service_shared *shared,
-                              Novakms__V1__Durability durability, struct status *why) {
+bool dispatch_check_durability(const struct state_shared *shared,
+                               Novakms__V1__Durability durability, struct status *why) {
     switch ((int)durability) { /* Any number arrives, so this is no switch over the enum. */
     case NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL:
         return true;
@@ -142,18 +142,18 @@ bool service_check_durability(const struct service_shared *shared,
     }
 }
 
-bool service_check_batch(const char *field, size_t count, struct status *why) {
-    if (count >= 1 && count <= SERVICE_BATCH_COUNT_MAX) {
+bool dispatch_check_batch(const char *field, size_t count, struct status *why) {
+    if (count >= 1 && count <= DISPATCH_BATCH_COUNT_MAX) {
         return true;
     }
     status_set(why, STATUS_INVALID_ARGUMENT, "%s: has %zu entries; it must have 1 to %u", field,
-               count, SERVICE_BATCH_COUNT_MAX);
+               count, DISPATCH_BATCH_COUNT_MAX);
     return false;
 }
 
-bool service_check_stamp(const char *field, const Novakms__V1__Stamp *stamp,
-                         const struct service_stamp_cfg *cfg, struct store_stamp *out,
-                         struct status *why) {
+bool dispatch_check_stamp(const char *field, const Novakms__V1__Stamp *stamp,
+                          const struct dispatch_stamp_cfg *cfg, struct store_stamp *out,
+                          struct status *why) {
     *out = STORE_STAMP_NONE;
     if (stamp == NULL || (stamp->hlc == 0 && stamp->writer.len == 0)) {
         return true;

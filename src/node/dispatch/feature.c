@@ -17,11 +17,11 @@ void *feature_state(const struct feature_env *env, const struct feature *feature
 }
 
 void node_set_readiness(struct feature_env *env, enum readiness_check check, const char *reason) {
-    if (!service_readiness_set(&env->readiness, check, reason)) {
+    if (!state_readiness_set(&env->readiness, check, reason)) {
         return;
     }
     struct status why;
-    if (service_readiness_reason(&env->readiness, &why)) {
+    if (state_readiness_reason(&env->readiness, &why)) {
         /* Event node.serving: The node enters service. */
         LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, clock_mono_ms() - env->started_at_ms);
     } else {
@@ -31,5 +31,5 @@ void node_set_readiness(struct feature_env *env, enum readiness_check check, con
 }
 
 uint64_t node_unix_ms(const struct feature_env *env) {
-    return service_clock_unix_ms(env->shared.clock, clock_mono_ms());
+    return state_clock_unix_ms(env->shared.clock, clock_mono_ms());
 }

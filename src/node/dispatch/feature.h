@@ -30,9 +30,9 @@ struct feature_env {
     const struct node_cfg *cfg;
     struct status *why;     /* For the reason of a failed start. */
     uint64_t started_at_ms; /* Monotonic. */
-    struct service_shared shared;
-    struct service_readiness readiness;
-    struct service_status *status;
+    struct state_shared shared;
+    struct state_readiness readiness;
+    struct state_status *status;
     struct node_post post;
     struct http_site site; /* init may add routes. */
     /* Signals that a call waits for the members. Any thread. NULL on a development node. */
@@ -48,7 +48,7 @@ struct feature_env {
     struct cluster *cluster; /* NULL on a development node. */
     struct {
         uv_loop_t *loop;
-        struct service_kms *kms;
+        struct dispatch_runner *kms;
         struct peer_service *peer;
     } workers[RPC_WORKER_IDX_COUNT]; /* Including the plain port's. */
     uint32_t worker_count;
@@ -61,8 +61,8 @@ struct feature_env {
 /* What a report is made from. Borrowed during the call. */
 struct feature_report {
     void *state;
-    const struct service_shared *shared;
-    const struct service_snapshot *now;
+    const struct state_shared *shared;
+    const struct state_snapshot *now;
     uint64_t now_ms; /* Monotonic. */
 };
 

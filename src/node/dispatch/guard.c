@@ -17,8 +17,8 @@ const struct status method_stranded = {
 
 static RC check_stranded(struct method_call *m) {
     uint8_t root[KEYS_HASH_BYTES];
-    service_status_master_hash(m->env->status, root);
-    TRY(service_stranded_check(&m->env->shared, root, &m->why));
+    state_status_master_hash(m->env->status, root);
+    TRY(state_stranded_check(&m->env->shared, root, &m->why));
     if (m->row->states == METHOD_WHILE_SERVING_OR_STRANDED) {
         return OK;
     }
@@ -27,19 +27,19 @@ static RC check_stranded(struct method_call *m) {
 }
 
 static RC check_state(struct method_call *m) {
-    const struct service_shared *shared = &m->env->shared;
+    const struct state_shared *shared = &m->env->shared;
     bool is_allowed = false;
-    m->is_stranded = service_is_stranded(shared->readiness);
+    m->is_stranded = state_is_stranded(shared->readiness);
     switch (m->row->states) {
     case METHOD_WHILE_SERVING:
-        is_allowed = service_readiness_admits(shared->readiness);
+        is_allowed = state_readiness_admits(shared->readiness);
         break;
     case METHOD_WHILE_SERVING_NOT_STRANDED:
     case METHOD_WHILE_SERVING_OR_STRANDED:
         if (m->is_stranded) {
             return check_stranded(m);
         }
-        is_allowed = service_readiness_admits(shared->readiness);
+        is_allowed = state_readiness_admits(shared->readiness);
         break;
     case METHOD_WHILE_DEVELOPMENT:
         is_allowed = !shared->is_on_chain;

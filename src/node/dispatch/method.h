@@ -68,7 +68,7 @@ struct method_call {
     void *state;      /* Passed from `admit` and `check` to the handler. */
     struct method_claim claim;
     /* For whom a call without a certificate acts. The wallet is the signer's, or zero for KMSRegistry's owner. */
-    struct service_caller caller;
+    struct dispatch_caller caller;
     struct status why;
 };
 
@@ -86,8 +86,8 @@ struct method_row {
     /* Reads the request's credentials. It changes nothing, because the caller is not authorized yet. */
     RC (*check)(struct method_call *m, const void *in);
     /* A row has one handler. A RESUMABLE one fills *out, and runs again after each wait (run.h). */
-    enum service_outcome (*run)(struct service_worker *worker, struct service_call *call,
-                                const void *in, void *out);
+    enum dispatch_outcome (*run)(struct dispatch_worker *worker, struct dispatch_call *call,
+                                 const void *in, void *out);
     /* A DIRECT one ends m->rpc itself, now or later. */
     void (*serve)(const struct method_call *m, const void *in, ProtobufCClosure closure);
 };
@@ -112,13 +112,13 @@ struct method_row {
                                             .audit = METHOD_LOGS_##logs,   \
                                             __VA_ARGS__ }
 #define METHOD_RESUMABLE(id, by, when, logs, handler, ...)                                         \
-    static enum service_outcome run_##id(struct service_worker *worker, struct service_call *call, \
-                                         const void *in, void *out) {                              \
+    static enum dispatch_outcome run_##id(struct dispatch_worker *worker,                          \
+                                          struct dispatch_call *call, const void *in, void *out) { \
         return handler(worker, call, (const id##_In *)in, (id##_Out *)out);                        \
     }                                                                                              \
     _Static_assert(METHOD_WHILE_##when < METHOD_WHILE_SERVING_NOT_STRANDED,                        \
                    "calls are resumed only while SERVING");                                        \
-    _Static_assert(sizeof(id##_Out) <= SERVICE_RESPONSE_BYTES_MAX, "the response is too large");   \
+    _Static_assert(sizeof(id##_Out) <= DISPATCH_RESPONSE_BYTES_MAX, "the response is too large");  \
     METHOD_ROW(id, by, when, logs, .run = run_##id, __VA_ARGS__)
 #define METHOD_DIRECT(id, by, when, logs, handler, ...)                               \
     static void serve_##id(const struct method_call *m, const void *in,               \

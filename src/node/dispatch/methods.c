@@ -15,13 +15,13 @@ static void get_owner(const struct method_call *m, const Novakms__V1__GetOwnerRe
                       Novakms__V1__GetOwnerResponse_Closure closure) {
     (void)in;
     Novakms__V1__GetOwnerResponse out = NOVAKMS__V1__GET_OWNER_RESPONSE__INIT;
-    out.owner = service_bytes(wallet_span(&m->caller.owner));
-    out.kms_registry = service_bytes(wallet_span(&m->env->shared.kms_registry));
+    out.owner = dispatch_bytes(wallet_span(&m->caller.owner));
+    out.kms_registry = dispatch_bytes(wallet_span(&m->env->shared.kms_registry));
     closure(&out, m->rpc);
 }
 
-METHOD(NodeService_GetStatus, ANYBODY, ALWAYS, NOTHING, DIRECT, service_get_status, "get_status");
-METHOD(NodeService_ListNodes, ANYBODY, ALWAYS, NOTHING, DIRECT, service_list_nodes, "list_nodes");
+METHOD(NodeService_GetStatus, ANYBODY, ALWAYS, NOTHING, DIRECT, dispatch_get_status, "get_status");
+METHOD(NodeService_ListNodes, ANYBODY, ALWAYS, NOTHING, DIRECT, dispatch_list_nodes, "list_nodes");
 METHOD_CHECKED(OwnerService_GetOwner, ANYBODY, SERVING, NOTHING, find_owner, DIRECT, get_owner,
                "get_owner");
 METHOD_OF_TRANSPORT(Health_Check, "health_check");

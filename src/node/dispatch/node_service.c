@@ -29,12 +29,12 @@ static char *text_out(struct arena *arena, const char *text) {
 }
 
 /* The response borrows from the snapshot. */
-static void add_kept(struct service_kept *kept, ProtobufCBinaryData *former,
+static void add_kept(struct state_kept *kept, ProtobufCBinaryData *former,
                      Novakms__V1__GetStatusResponse *out) {
-    static const uint8_t none[SERVICE_HASH_BYTES];
+    static const uint8_t none[STATE_HASH_BYTES];
     const struct span next = { kept->next, sizeof(kept->next) };
     for (size_t i = 0; i < kept->former_count; i++) {
-        former[i] = (ProtobufCBinaryData){ SERVICE_HASH_BYTES, kept->former[i] };
+        former[i] = (ProtobufCBinaryData){ STATE_HASH_BYTES, kept->former[i] };
     }
     out->n_former_secret_hashes = kept->former_count;
     out->former_secret_hashes = former;
@@ -44,15 +44,15 @@ static void add_kept(struct service_kept *kept, ProtobufCBinaryData *former,
 }
 
 /* Returns false without memory. */
-static bool add_signers(struct service_status *status, struct arena *arena,
+static bool add_signers(struct state_status *status, struct arena *arena,
                         Novakms__V1__GetStatusResponse *out) {
-    struct service_signers *signers = arena_take(arena, sizeof(*signers));
+    struct state_signers *signers = arena_take(arena, sizeof(*signers));
     out->statement_signers =
         arena_take(arena, (GENERATION_MAX + 1) * sizeof(Novakms__V1__StatementSigner *));
     if (signers == NULL || out->statement_signers == NULL) {
         return false;
     }
-    service_status_signers(status, signers);
+    state_status_signers(status, signers);
     for (uint32_t generation = 0; generation <= GENERATION_MAX; generation++) {
         if (wallet_is_zero(&signers->at[generation])) {
             continue;
@@ -75,13 +75,13 @@ static bool add_signers(struct service_status *status, struct arena *arena,
 /* Returns false without memory. */
 static bool add_degraded(const struct feature_env *env, struct arena *arena,
                          Novakms__V1__GetStatusResponse *out) {
-    struct service_degraded *state = arena_take(arena, sizeof(*state));
+    struct state_degraded *state = arena_take(arena, sizeof(*state));
     Novakms__V1__Degradation *items = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(*items));
     out->degraded = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(Novakms__V1__Degradation *));
     if (state == NULL || items == NULL || out->degraded == NULL) {
         return false;
     }
-    service_degraded_read(&env->shared, env->status, clock_mono_ms(), state);
+    state_degraded_read(&env->shared, env->status, clock_mono_ms(), state);
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state->at[i].applies) {
             novakms__v1__degradation__init(&items[i]);
@@ -96,15 +96,15 @@ static bool add_degraded(const struct feature_env *env, struct arena *arena,
 }
 
 /* Returns false without memory. */
-static bool add_live_members(const struct service_shared *shared, struct arena *arena,
+static bool add_live_members(const struct state_shared *shared, struct arena *arena,
                              Novakms__V1__GetStatusResponse *out) {
     struct replica_alive *alive = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*alive));
     if (alive == NULL) {
         return false;
     }
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     const size_t count = replica_alive(shared->replica, alive);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (count == 0) {
         return true;
     }
@@ -123,21 +123,21 @@ static bool add_live_members(const struct service_shared *shared, struct arena *
     return true;
 }
 
-static const char *cause_of(const struct service_readiness *readiness) {
-    if (service_has_standing(readiness, STANDING_BLIND)) {
+static const char *cause_of(const struct state_readiness *readiness) {
+    if (state_has_standing(readiness, STANDING_BLIND)) {
         return "chain_unknown";
     }
-    return service_has_standing(readiness, STANDING_UNAPPROVED) ? "approval_required" : "not_ready";
+    return state_has_standing(readiness, STANDING_UNAPPROVED) ? "approval_required" : "not_ready";
 }
 
-void service_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
-                        Novakms__V1__GetStatusResponse_Closure closure) {
+void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
+                         Novakms__V1__GetStatusResponse_Closure closure) {
     (void)in;
-    const struct service_status_cfg *cfg = service_status_cfg(m->env->status);
+    const struct state_status_cfg *cfg = state_status_cfg(m->env->status);
     struct rpc_call *call = m->rpc;
     struct arena *arena = rpc_call_arena(call);
-    struct service_snapshot now;
-    service_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
+    struct state_snapshot now;
+    state_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
     Novakms__V1__DataStoreStatus data = NOVAKMS__V1__DATA_STORE_STATUS__INIT;
     data.namespaces = now.store.namespace_count;
     data.total_keys = now.store.key_count;
@@ -158,7 +158,7 @@ void service_get_status(const struct method_call *m, const Novakms__V1__GetStatu
     out.wallet = bytes_out(arena, wallet_span(&now.wallet));
     out.chain_id = cfg->chain_id;
     out.kms_app_id = cfg->kms_app_id;
-    out.master_secret_hash = bytes_out(arena, (struct span){ now.master_hash, SERVICE_HASH_BYTES });
+    out.master_secret_hash = bytes_out(arena, (struct span){ now.master_hash, STATE_HASH_BYTES });
     out.n_writers = 1;
     out.writers = &writer;
     out.data_store = &data;
@@ -169,7 +169,7 @@ void service_get_status(const struct method_call *m, const Novakms__V1__GetStatu
     if (!wallet_is_zero(&contract)) {
         out.generations_contract = (ProtobufCBinaryData){ WALLET_BYTES, contract.bytes };
     }
-    ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
+    ProtobufCBinaryData former[STATE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
         !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, arena, &out) ||
@@ -207,12 +207,12 @@ static bool add_node(void *ctx, const struct auth_instance *member) {
     return !listing->failed;
 }
 
-void service_list_nodes(const struct method_call *m, const Novakms__V1__ListNodesRequest *in,
-                        Novakms__V1__ListNodesResponse_Closure closure) {
+void dispatch_list_nodes(const struct method_call *m, const Novakms__V1__ListNodesRequest *in,
+                         Novakms__V1__ListNodesResponse_Closure closure) {
     (void)in;
     struct rpc_call *call = m->rpc;
-    struct service_snapshot now;
-    service_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
+    struct state_snapshot now;
+    state_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
     struct listing listing = { .arena = rpc_call_arena(call), .self = now.wallet };
     listing.nodes =
         arena_take(listing.arena, REGISTRY_MEMBER_COUNT_MAX * sizeof(Novakms__V1__Node *));
@@ -220,7 +220,7 @@ void service_list_nodes(const struct method_call *m, const Novakms__V1__ListNode
         fail_nomem(call);
         return;
     }
-    service_status_each_member(m->env->status, add_node, &listing);
+    state_status_each_member(m->env->status, add_node, &listing);
     if (listing.failed) {
         fail_nomem(call);
         return;

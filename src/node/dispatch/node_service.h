@@ -4,7 +4,7 @@
 
 #include "dispatch/method.h"
 
-void service_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
-                        Novakms__V1__GetStatusResponse_Closure closure);
-void service_list_nodes(const struct method_call *m, const Novakms__V1__ListNodesRequest *in,
-                        Novakms__V1__ListNodesResponse_Closure closure);
+void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStatusRequest *in,
+                         Novakms__V1__GetStatusResponse_Closure closure);
+void dispatch_list_nodes(const struct method_call *m, const Novakms__V1__ListNodesRequest *in,
+                         Novakms__V1__ListNodesResponse_Closure closure);

@@ -10,11 +10,11 @@
 #include "dispatch/call.h"
 
 /* A claim expires after this time, in case its call is abandoned. */
-#define SERVICE_PRIORITY_MS 5000u
+#define DISPATCH_PRIORITY_MS 5000u
 
 /* Makes, renews or releases the claim for the call's application. Does nothing if the store refuses it. */
-void service_priority_set(const struct service_shared *shared, const struct service_call *call,
-                          bool is_claimed);
+void dispatch_priority_set(const struct state_shared *shared, const struct dispatch_call *call,
+                           bool is_claimed);
 /* Returns true if this node has a live claim for the call's application. */
-bool service_priority_is_claimed(const struct service_shared *shared,
-                                 const struct service_call *call);
+bool dispatch_priority_is_claimed(const struct state_shared *shared,
+                                  const struct dispatch_call *call);

@@ -25,7 +25,7 @@
 
 enum phase { PHASE_READ, PHASE_DECIDE, PHASE_WRITE, PHASE_SETTLE, PHASE_SPREAD, PHASE_DONE };
 
-/* The progress of one service_record_change. */
+/* The progress of one dispatch_record_change. */
 struct progress {
     struct progress *next;
     uint8_t key_bytes[KEY_BYTES_MAX];
@@ -35,7 +35,7 @@ struct progress {
     uint64_t begun_at_ms;
     uint64_t retry_at_ms; /* The end of its last pause. */
     bool has_claim;
-    struct service_value latest;
+    struct dispatch_value latest;
     struct consensus_call write;
     struct store_stamp stamp; /* Of the write; none until it is made. */
     struct audit_event event; /* Of the write. */
@@ -43,14 +43,14 @@ struct progress {
 };
 
 /* What a call keeps while it waits. In its arena. */
-struct service_record_call {
-    struct service_proof proof;
+struct dispatch_record_call {
+    struct dispatch_proof proof;
     uint64_t ask_at_ms; /* For an unauthenticated client: when it may request its proof. */
     uint64_t spread_until_ms;
     struct progress *changes;
 };
 
-bool service_check_name(const char *field, struct span name, struct status *why) {
+bool dispatch_check_name(const char *field, struct span name, struct status *why) {
     if (named_key_is_name(name)) {
         return true;
     }
@@ -58,7 +58,7 @@ bool service_check_name(const char *field, struct span name, struct status *why)
     return false;
 }
 
-static struct span key_of(const struct service_record_id *id, uint8_t out[static KEY_BYTES_MAX]) {
+static struct span key_of(const struct dispatch_record_id *id, uint8_t out[static KEY_BYTES_MAX]) {
     ASSERT(id->name.len < KEY_BYTES_MAX);
     out[0] = (uint8_t)id->kind;
     if (id->name.len > 0) {
@@ -67,8 +67,8 @@ static struct span key_of(const struct service_record_id *id, uint8_t out[static
     return (struct span){ out, 1 + id->name.len };
 }
 
-static bool check_call(const struct service_worker *worker, struct service_call *call) {
-    if (!service_check_call(worker, call, NULL, NULL)) {
+static bool check_call(const struct dispatch_worker *worker, struct dispatch_call *call) {
+    if (!dispatch_check_call(worker, call, NULL, NULL)) {
         return false;
     }
     if (!record_has_internal(call->caller->app_id)) {
@@ -80,11 +80,11 @@ static bool check_call(const struct service_worker *worker, struct service_call 
 }
 
 /* Returns NULL without memory. */
-static struct service_record_call *state_of(struct service_call *call) {
+static struct dispatch_record_call *state_of(struct dispatch_call *call) {
     if (call->records == NULL) {
         call->records = arena_take(call->arena, sizeof(*call->records));
         if (call->records != NULL) {
-            *call->records = (struct service_record_call){ 0 };
+            *call->records = (struct dispatch_record_call){ 0 };
         }
     }
     return call->records;
@@ -92,202 +92,205 @@ static struct service_record_call *state_of(struct service_call *call) {
 
 /* ---- Reading ---- */
 
-static bool is_confirmed(struct service_worker *worker, const struct service_call *call) {
-    return call->records != NULL && service_lease_extend(worker, &call->records->proof);
+static bool is_confirmed(struct dispatch_worker *worker, const struct dispatch_call *call) {
+    return call->records != NULL && dispatch_lease_extend(worker, &call->records->proof);
 }
 
-static bool has_members(const struct service_shared *shared) {
-    (void)service_kv_lock(shared->kv);
+static bool has_members(const struct state_shared *shared) {
+    (void)state_store_lock(shared->kv);
     bool has_others = replica_other_count(shared->replica) > 0;
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return has_others;
 }
 
 /* Returns ANSWERED once an unauthenticated client may request a proof. */
-static enum service_outcome await_interval(const struct service_worker *worker,
-                                           struct service_call *call, uint64_t now_ms) {
-    struct service_record_call *state = call->records;
+static enum dispatch_outcome await_interval(const struct dispatch_worker *worker,
+                                            struct dispatch_call *call, uint64_t now_ms) {
+    struct dispatch_record_call *state = call->records;
     if (state->ask_at_ms == 0 && has_members(worker->shared)) {
         state->ask_at_ms = now_ms + PROOF_INTERVAL_MS - now_ms % PROOF_INTERVAL_MS;
-        call->awaited = SERVICE_AWAITS_PAUSE;
+        call->awaited = DISPATCH_AWAITS_PAUSE;
         call->pause_until_ms = state->ask_at_ms;
-        return SERVICE_WAITS;
+        return DISPATCH_WAITS;
     }
     if (now_ms < state->ask_at_ms) {
         status_set(
             &call->why, STATUS_UNAVAILABLE,
             "the call's timeout is too short, or too many calls wait on this node; try again");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* Returns ANSWERED once the store has every write that was acknowledged before the call began. */
-static enum service_outcome confirm(struct service_worker *worker, struct service_call *call) {
-    struct service_record_call *state = state_of(call);
+static enum dispatch_outcome confirm(struct dispatch_worker *worker, struct dispatch_call *call) {
+    struct dispatch_record_call *state = state_of(call);
     if (state == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     if (state->proof.moment == 0) {
         uint64_t now_ms = clock_mono_ms();
-        SERVICE_TRY(call->is_unauthenticated ? await_interval(worker, call, now_ms)
-                                             : SERVICE_ANSWERED);
-        state->proof = service_lease_ask(worker, now_ms);
+        DISPATCH_TRY(call->is_unauthenticated ? await_interval(worker, call, now_ms)
+                                              : DISPATCH_ANSWERED);
+        state->proof = dispatch_lease_ask(worker, now_ms);
         call->absence_moment = state->proof.moment;
     }
     if (is_confirmed(worker, call)) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (!call->is_unproven) {
-        call->awaited = SERVICE_AWAITS_ABSENCE;
-        return SERVICE_WAITS;
+        call->awaited = DISPATCH_AWAITS_ABSENCE;
+        return DISPATCH_WAITS;
     }
     status_set(&call->why, STATUS_UNAVAILABLE,
                "this node cannot confirm with a majority that its records of keys and secrets are "
                "current; use another node");
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-static RC read_stored(struct service_worker *worker, struct service_call *call, struct span key,
-                      struct service_value *out) {
-    const struct service_kv_query query = { .app_id = record_internal_id(call->caller->app_id),
-                                            .key = key,
-                                            .now_unix_ms = call->now_unix_ms,
-                                            .ciphertext_bytes_max = SIZE_MAX };
-    struct service_kv_value value;
+static RC read_stored(struct dispatch_worker *worker, struct dispatch_call *call, struct span key,
+                      struct dispatch_value *out) {
+    const struct state_store_query query = { .app_id = record_internal_id(call->caller->app_id),
+                                             .key = key,
+                                             .now_unix_ms = call->now_unix_ms,
+                                             .ciphertext_bytes_max = SIZE_MAX };
+    struct state_store_value value;
     const struct keys_app *keys = NULL;
-    TRY(service_kv_get(worker->shared->kv, &query, call->arena, &value));
+    TRY(state_store_get(worker->shared->kv, &query, call->arena, &value));
     struct rc rc = keys_apps_get(worker->keys, query.app_id, &keys);
     ENSURE(rc.err != E_NOT_FOUND, UNAVAILABLE); /* The master secret is missing, not the record. */
     TRY(rc);
-    ENSURE(value.ciphertext_len >= SERVICE_SEAL_BYTES, BAD_AUTH);
-    TRY(service_seal_decrypt(&(struct service_seal){ &keys->seal, query.app_id, key },
-                             (struct span){ value.ciphertext, value.ciphertext_len },
-                             value.ciphertext + XAES_NONCE_BYTES));
-    *out = (struct service_value){ .is_found = true,
-                                   .plain = service_span(service_plain(&value)),
-                                   .stamp = value.stamp };
+    ENSURE(value.ciphertext_len >= STATE_SEAL_BYTES, BAD_AUTH);
+    TRY(state_seal_decrypt(&(struct state_seal){ &keys->seal, query.app_id, key },
+                           (struct span){ value.ciphertext, value.ciphertext_len },
+                           value.ciphertext + XAES_NONCE_BYTES));
+    *out = (struct dispatch_value){ .is_found = true,
+                                    .plain = dispatch_span(dispatch_plain(&value)),
+                                    .stamp = value.stamp };
     return OK;
 }
 
-static enum service_outcome read_local(struct service_worker *worker, struct service_call *call,
-                                       struct span key, struct service_value *out) {
-    *out = (struct service_value){ 0 };
+static enum dispatch_outcome read_local(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        struct span key, struct dispatch_value *out) {
+    *out = (struct dispatch_value){ 0 };
     struct rc rc = read_stored(worker, call, key, out);
     if (rc.err == E_BAD_AUTH) {
         status_set(&call->why, STATUS_DATA_LOSS, "name: its stored record does not decrypt");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    return rc.err == E_OK || rc.err == E_NOT_FOUND ? SERVICE_ANSWERED
-                                                   : service_fail_internal(call, rc);
+    return rc.err == E_OK || rc.err == E_NOT_FOUND ? DISPATCH_ANSWERED
+                                                   : dispatch_fail_internal(call, rc);
 }
 
-enum service_outcome service_record_read(struct service_worker *worker, struct service_call *call,
-                                         const struct service_record_id *id, bool is_fresh,
-                                         struct service_value *out) {
+enum dispatch_outcome dispatch_record_read(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const struct dispatch_record_id *id, bool is_fresh,
+                                           struct dispatch_value *out) {
     uint8_t bytes[KEY_BYTES_MAX];
     const struct span key = key_of(id, bytes);
     if (!check_call(worker, call)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    if (!is_fresh && service_lease_holds(worker, clock_mono_ms())) {
-        SERVICE_TRY(read_local(worker, call, key, out));
+    if (!is_fresh && dispatch_lease_holds(worker, clock_mono_ms())) {
+        DISPATCH_TRY(read_local(worker, call, key, out));
         if (out->is_found) {
-            return SERVICE_ANSWERED;
+            return DISPATCH_ANSWERED;
         }
     }
-    SERVICE_TRY(confirm(worker, call));
+    DISPATCH_TRY(confirm(worker, call));
     return read_local(worker, call, key, out);
 }
 
 /* ---- Listing ---- */
 
-static enum service_outcome read_page(struct service_worker *worker, struct service_call *call,
-                                      const struct service_kv_page *page,
-                                      struct service_record_page *out) {
+static enum dispatch_outcome read_page(struct dispatch_worker *worker, struct dispatch_call *call,
+                                       const struct state_store_page *page,
+                                       struct dispatch_record_page *out) {
     size_t bytes = 0;
-    *out = (struct service_record_page){ .has_more = page->more };
+    *out = (struct dispatch_record_page){ .has_more = page->more };
     out->records = arena_take(call->arena, page->count * sizeof(*out->records));
     if (out->records == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < page->count; i++) {
         const struct span key = { page->entries[i].key, page->entries[i].key_len };
-        struct service_value value = { 0 };
+        struct dispatch_value value = { 0 };
         if (bytes > PAGE_BYTES_MAX) {
             out->has_more = true;
             break;
         }
-        SERVICE_TRY(read_local(worker, call, key, &value));
+        DISPATCH_TRY(read_local(worker, call, key, &value));
         char *name = arena_take(call->arena, key.len);
         if (name == NULL) {
-            return service_fail_internal(call, ERR(NOMEM));
+            return dispatch_fail_internal(call, ERR(NOMEM));
         }
         memcpy(name, key.ptr + 1, key.len - 1);
         name[key.len - 1] = '\0';
         if (value.is_found) { /* Otherwise it was deleted a moment ago. */
-            out->records[out->count++] = (struct service_record){ name, value.plain };
+            out->records[out->count++] = (struct dispatch_record){ name, value.plain };
             bytes += value.plain.len;
         }
     }
     if (out->count == 0 && out->has_more) { /* The client could not ask for the next page. */
         status_set(&call->why, STATUS_ABORTED, "the listed records were deleted; try again");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_record_list(struct service_worker *worker, struct service_call *call,
-                                         const struct service_record_id *after, uint32_t limit,
-                                         struct service_record_page *out) {
+enum dispatch_outcome dispatch_record_list(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const struct dispatch_record_id *after, uint32_t limit,
+                                           struct dispatch_record_page *out) {
     uint8_t bytes[KEY_BYTES_MAX];
-    if (limit > SERVICE_LIST_LIMIT_MAX) {
+    if (limit > DISPATCH_LIST_LIMIT_MAX) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "limit: is %" PRIu32 "; it must be 1 to %u, or 0 for %u", limit,
-                   SERVICE_LIST_LIMIT_MAX, SERVICE_LIST_LIMIT_DEFAULT);
-        return SERVICE_FAILED;
+                   DISPATCH_LIST_LIMIT_MAX, DISPATCH_LIST_LIMIT_DEFAULT);
+        return DISPATCH_FAILED;
     }
-    if ((after->name.len > 0 && !service_check_name("after", after->name, &call->why)) ||
+    if ((after->name.len > 0 && !dispatch_check_name("after", after->name, &call->why)) ||
         !check_call(worker, call)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(confirm(worker, call));
-    SERVICE_TRY(service_take_turn(worker, call));
-    const struct service_kv_range range = {
+    DISPATCH_TRY(confirm(worker, call));
+    DISPATCH_TRY(dispatch_take_turn(worker, call));
+    const struct state_store_range range = {
         .app_id = record_internal_id(call->caller->app_id),
         .prefix = { bytes, 1 },
         .after = key_of(after, bytes),
         .now_unix_ms = call->now_unix_ms,
-        .limit = limit == 0 ? SERVICE_LIST_LIMIT_DEFAULT : limit,
+        .limit = limit == 0 ? DISPATCH_LIST_LIMIT_DEFAULT : limit,
         .skips_expiring = true,
     };
-    struct service_kv_page page;
-    struct rc rc = service_kv_list(worker->shared->kv, &range, call->arena, &page);
-    return rc.err == E_OK ? read_page(worker, call, &page, out) : service_fail_internal(call, rc);
+    struct state_store_page page;
+    struct rc rc = state_store_list(worker->shared->kv, &range, call->arena, &page);
+    return rc.err == E_OK ? read_page(worker, call, &page, out) : dispatch_fail_internal(call, rc);
 }
 
 /* ---- Changing ---- */
 
-/* service_agree in the caller's internal namespace. */
-static enum service_outcome agree(struct service_worker *worker, struct service_call *call,
-                                  const struct consensus_call *what, struct service_value *out,
-                                  bool *is_written) {
-    const struct service_caller *caller = call->caller;
-    const struct service_caller internal = { .app_id = record_internal_id(caller->app_id) };
+/* dispatch_agree in the caller's internal namespace. */
+static enum dispatch_outcome agree(struct dispatch_worker *worker, struct dispatch_call *call,
+                                   const struct consensus_call *what, struct dispatch_value *out,
+                                   bool *is_written) {
+    const struct dispatch_caller *caller = call->caller;
+    const struct dispatch_caller internal = { .app_id = record_internal_id(caller->app_id) };
     bool is_for_node = worker->is_for_node;
     call->caller = &internal;
     worker->is_for_node = true;
-    enum service_outcome outcome = service_agree(worker, call, what, out, is_written);
+    enum dispatch_outcome outcome = dispatch_agree(worker, call, what, out, is_written);
     worker->is_for_node = is_for_node;
     call->caller = caller;
     return outcome;
 }
 
 /* Returns NULL without memory. */
-static struct progress *progress_of(struct service_call *call, const struct service_record_id *id) {
+static struct progress *progress_of(struct dispatch_call *call,
+                                    const struct dispatch_record_id *id) {
     uint8_t bytes[KEY_BYTES_MAX];
     const struct span key = key_of(id, bytes);
-    struct service_record_call *state = state_of(call);
+    struct dispatch_record_call *state = state_of(call);
     if (state == NULL) {
         return NULL;
     }
@@ -305,16 +308,16 @@ static struct progress *progress_of(struct service_call *call, const struct serv
     return at;
 }
 
-static enum service_outcome fail_contended(struct service_call *call, const char *reason) {
+static enum dispatch_outcome fail_contended(struct dispatch_call *call, const char *reason) {
     status_set(&call->why, STATUS_UNAVAILABLE, "%s; try again", reason);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-static enum service_outcome retry_later(struct service_call *call, struct progress *at) {
+static enum dispatch_outcome retry_later(struct dispatch_call *call, struct progress *at) {
     at->retry_at_ms = clock_mono_ms() + RETRY_MS;
-    call->awaited = SERVICE_AWAITS_PAUSE;
+    call->awaited = DISPATCH_AWAITS_PAUSE;
     call->pause_until_ms = at->retry_at_ms;
-    return SERVICE_WAITS;
+    return DISPATCH_WAITS;
 }
 
 /* A pause ends early if the call is near its deadline, or cannot be parked. */
@@ -324,38 +327,39 @@ static bool can_pause(const struct progress *at) {
 
 /* A replayed request changes nothing, so it must not make other changes wait. Until the latest record is read,
  * this node's copy decides. */
-static bool would_write(struct service_worker *worker, struct service_call *call,
-                        const struct service_record_change *change, const struct progress *at) {
+static bool would_write(struct dispatch_worker *worker, struct dispatch_call *call,
+                        const struct dispatch_record_change *change, const struct progress *at) {
     const struct status why = call->why;
-    struct service_value value = at->latest;
+    struct dispatch_value value = at->latest;
     struct span next = SPAN_EMPTY;
     const bool writes = (at->phase != PHASE_READ ||
-                         read_local(worker, call, at->key, &value) == SERVICE_ANSWERED) &&
-                        change->decide(change->ctx, call, &value, &next) == SERVICE_RECORD_PUT;
+                         read_local(worker, call, at->key, &value) == DISPATCH_ANSWERED) &&
+                        change->decide(change->ctx, call, &value, &next) == DISPATCH_RECORD_PUT;
     call->why = why;
     return writes;
 }
 
 /* Claims priority, or waits for the change that has it. Without members, a change runs without a break. */
-static enum service_outcome await_priority(struct service_worker *worker, struct service_call *call,
-                                           const struct service_record_change *change,
-                                           struct progress *at) {
-    if (change->id.kind != SERVICE_RECORD_KEY || !has_members(worker->shared)) {
-        return SERVICE_ANSWERED;
+static enum dispatch_outcome await_priority(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const struct dispatch_record_change *change,
+                                            struct progress *at) {
+    if (change->id.kind != DISPATCH_RECORD_KEY || !has_members(worker->shared)) {
+        return DISPATCH_ANSWERED;
     }
     if (change->has_priority) {
         at->has_claim = at->has_claim || would_write(worker, call, change, at);
         if (at->has_claim) {
-            service_priority_set(worker->shared, call, true);
+            dispatch_priority_set(worker->shared, call, true);
         }
-    } else if (service_priority_is_claimed(worker->shared, call)) {
+    } else if (dispatch_priority_is_claimed(worker->shared, call)) {
         return can_pause(at) ? retry_later(call, at)
                              : fail_contended(call, "the app's owner is changing a key");
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-static void audit_unknown(const struct service_shared *shared, struct progress *at) {
+static void audit_unknown(const struct state_shared *shared, struct progress *at) {
     if (!at->has_event) {
         return;
     }
@@ -371,20 +375,20 @@ static void audit_unknown(const struct service_shared *shared, struct progress *
 
 /* Starts a change with priority again if competing operations may have caused its failure: they can use up
  * the node's limit, or leave a write in doubt. */
-static enum service_outcome retry_or_fail(const struct service_shared *shared,
-                                          struct service_call *call, struct progress *at) {
+static enum dispatch_outcome retry_or_fail(const struct state_shared *shared,
+                                           struct dispatch_call *call, struct progress *at) {
     struct status why;
     if (!at->has_claim || !can_pause(at) ||
         (call->why.code != STATUS_UNAVAILABLE && call->why.code != STATUS_UNKNOWN)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     const bool has_majority = replica_can_agree(shared->replica, &why);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     /* With half of its time left, the client can try another node. The claim stays for that attempt. */
     if (!has_majority || clock_mono_ms() >= at->begun_at_ms / 2 + call->deadline_at_ms / 2) {
         at->has_claim = false;
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (call->why.code == STATUS_UNKNOWN) {
         audit_unknown(shared, at);
@@ -395,32 +399,33 @@ static enum service_outcome retry_or_fail(const struct service_shared *shared,
     return retry_later(call, at);
 }
 
-static enum service_outcome read_latest(struct service_worker *worker, struct service_call *call,
-                                        const struct service_record_change *change,
-                                        struct progress *at) {
+static enum dispatch_outcome read_latest(struct dispatch_worker *worker, struct dispatch_call *call,
+                                         const struct dispatch_record_change *change,
+                                         struct progress *at) {
     const struct consensus_call get = { .kind = CONSENSUS_GET, .key = at->key };
     bool is_written = false;
     if (!check_call(worker, call)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(await_priority(worker, call, change, at));
-    const enum service_outcome outcome = agree(worker, call, &get, &at->latest, &is_written);
-    SERVICE_TRY(outcome == SERVICE_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
+    DISPATCH_TRY(await_priority(worker, call, change, at));
+    const enum dispatch_outcome outcome = agree(worker, call, &get, &at->latest, &is_written);
+    DISPATCH_TRY(outcome == DISPATCH_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
     at->phase = PHASE_DECIDE;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome
-decide(struct service_call *call, const struct service_record_change *change, struct progress *at) {
+static enum dispatch_outcome decide(struct dispatch_call *call,
+                                    const struct dispatch_record_change *change,
+                                    struct progress *at) {
     struct span next = SPAN_EMPTY;
     if (at->try_count++ == (change->has_priority ? PRIORITY_TRY_COUNT_MAX : TRY_COUNT_MAX)) {
         return fail_contended(call, "other calls keep changing the record");
     }
-    enum service_record_action action = change->decide(change->ctx, call, &at->latest, &next);
-    if (action == SERVICE_RECORD_REFUSE) {
-        return SERVICE_FAILED;
+    enum dispatch_record_action action = change->decide(change->ctx, call, &at->latest, &next);
+    if (action == DISPATCH_RECORD_REFUSE) {
+        return DISPATCH_FAILED;
     }
-    bool is_put = action == SERVICE_RECORD_PUT;
+    bool is_put = action == DISPATCH_RECORD_PUT;
     bool is_found = at->latest.is_found;
     at->write = (struct consensus_call){
         .kind = is_put ? CONSENSUS_PUT : CONSENSUS_DELETE,
@@ -431,20 +436,20 @@ decide(struct service_call *call, const struct service_record_change *change, st
         .version = is_found ? at->latest.version : STORE_STAMP_NONE,
         .ignores_quota = change->ignores_quota,
     };
-    at->event = service_audit_event(call, AUDIT_CALL_FAILED); /* describe sets the kind. */
+    at->event = dispatch_audit_event(call, AUDIT_CALL_FAILED); /* describe sets the kind. */
     at->event.name = change->id.name;
     at->event.detail = change->detail;
     at->has_event = is_put && change->describe(change, &at->latest, next, &at->event);
-    at->phase = is_put || (action == SERVICE_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;
-    return SERVICE_ANSWERED;
+    at->phase = is_put || (action == DISPATCH_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome write_next(struct service_worker *worker, struct service_call *call,
-                                       struct progress *at) {
-    struct service_value found = { 0 };
+static enum dispatch_outcome write_next(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        struct progress *at) {
+    struct dispatch_value found = { 0 };
     bool is_written = false;
-    const enum service_outcome outcome = agree(worker, call, &at->write, &found, &is_written);
-    SERVICE_TRY(outcome == SERVICE_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
+    const enum dispatch_outcome outcome = agree(worker, call, &at->write, &found, &is_written);
+    DISPATCH_TRY(outcome == DISPATCH_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
     if (is_written && at->has_event) {
         audit_add(worker->shared->audit, &at->event);
     }
@@ -457,42 +462,43 @@ static enum service_outcome write_next(struct service_worker *worker, struct ser
         at->phase = PHASE_DECIDE;
         call->agreements = call->agreements->next; /* The next attempt is a new operation. */
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* A member that holds a lease does not ask for newer records. Waiting until it has fetched the write lets
  * the caller's next call see the write on any node that responds. */
-static enum service_outcome spread(const struct service_worker *worker, struct service_call *call,
-                                   struct progress *at) {
-    struct service_record_call *state = call->records;
+static enum dispatch_outcome spread(const struct dispatch_worker *worker,
+                                    struct dispatch_call *call, struct progress *at) {
+    struct dispatch_record_call *state = call->records;
     at->phase = PHASE_DONE;
-    (void)service_kv_lock(worker->shared->kv);
+    (void)state_store_lock(worker->shared->kv);
     bool is_everywhere = replica_living_have(worker->shared->replica, &at->stamp);
-    service_kv_unlock(worker->shared->kv, false);
+    state_store_unlock(worker->shared->kv, false);
     if (is_everywhere) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (state->spread_until_ms == 0) {
         state->spread_until_ms = clock_mono_ms() + SPREAD_MS;
     }
-    call->awaited = SERVICE_AWAITS_PAUSE;
+    call->awaited = DISPATCH_AWAITS_PAUSE;
     call->pause_until_ms = state->spread_until_ms;
     call->pause_stamp = at->stamp;
-    return SERVICE_WAITS;
+    return DISPATCH_WAITS;
 }
 
-static enum service_outcome step(struct service_worker *worker, struct service_call *call,
-                                 const struct service_record_change *change, struct progress *at) {
+static enum dispatch_outcome step(struct dispatch_worker *worker, struct dispatch_call *call,
+                                  const struct dispatch_record_change *change,
+                                  struct progress *at) {
     switch (at->phase) {
     case PHASE_READ:
         return read_latest(worker, call, change, at);
     case PHASE_DECIDE:
-        SERVICE_TRY(await_priority(worker, call, change, at));
+        DISPATCH_TRY(await_priority(worker, call, change, at));
         return decide(call, change, at);
     case PHASE_WRITE:
         return write_next(worker, call, at);
     case PHASE_SETTLE:
-        SERVICE_TRY(service_settle(worker, call));
+        DISPATCH_TRY(dispatch_settle(worker, call));
         call->is_over = false; /* The call's next write may wait again. */
         at->phase = PHASE_SPREAD;
         break;
@@ -501,37 +507,38 @@ static enum service_outcome step(struct service_worker *worker, struct service_c
     case PHASE_DONE:
         break;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_record_change(struct service_worker *worker, struct service_call *call,
-                                           const struct service_record_change *change,
-                                           struct service_record_changed *out) {
+enum dispatch_outcome dispatch_record_change(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const struct dispatch_record_change *change,
+                                             struct dispatch_record_changed *out) {
     struct progress *at = progress_of(call, &change->id);
     if (at == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     call->is_write = true;
     while (at->phase != PHASE_DONE) {
-        const enum service_outcome outcome = step(worker, call, change, at);
-        if (at->has_claim && (outcome == SERVICE_FAILED || at->phase > PHASE_WRITE)) {
-            service_priority_set(worker->shared, call, false);
+        const enum dispatch_outcome outcome = step(worker, call, change, at);
+        if (at->has_claim && (outcome == DISPATCH_FAILED || at->phase > PHASE_WRITE)) {
+            dispatch_priority_set(worker->shared, call, false);
             at->has_claim = false;
         }
-        SERVICE_TRY(outcome);
+        DISPATCH_TRY(outcome);
     }
     bool is_written = !store_stamp_is_none(&at->stamp);
-    *out = (struct service_record_changed){
+    *out = (struct dispatch_record_changed){
         .existed = at->latest.is_found,
         .is_written = is_written,
         .plain = is_written ? at->write.ciphertext : at->latest.plain,
     };
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-void service_record_audit_unsettled(const struct service_shared *shared,
-                                    struct service_record_call *records,
-                                    const struct service_written *written) {
+void dispatch_record_audit_unsettled(const struct state_shared *shared,
+                                     struct dispatch_record_call *records,
+                                     const struct state_written *written) {
     if (records == NULL || (written->count == 0 && !written->may_be_written)) {
         return;
     }

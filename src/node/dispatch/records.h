@@ -13,53 +13,56 @@
 #include "dispatch/values.h"
 
 /* The first byte of a record's key in the store. The name follows. */
-enum service_record_kind { SERVICE_RECORD_KEY = 'k', SERVICE_RECORD_SECRET = 's' };
+enum dispatch_record_kind { DISPATCH_RECORD_KEY = 'k', DISPATCH_RECORD_SECRET = 's' };
 
-struct service_record_id {
-    enum service_record_kind kind;
+struct dispatch_record_id {
+    enum dispatch_record_kind kind;
     struct span name; /* At most NAMED_KEY_NAME_BYTES_MAX bytes. */
 };
 
 /* Returns true if the name follows the rule of keys.proto. Otherwise sets *why, which names `field`. */
-bool service_check_name(const char *field, struct span name, struct status *why);
+bool dispatch_check_name(const char *field, struct span name, struct status *why);
 
 /* Reads a record. A missing record is no failure: out->is_found is then false. With is_fresh, and for a
  * missing record, the result includes every write that was acknowledged before the call began. Otherwise it
- * may be SERVICE_LEASE_MS old, and costs no round trip. */
-enum service_outcome service_record_read(struct service_worker *worker, struct service_call *call,
-                                         const struct service_record_id *id, bool is_fresh,
-                                         struct service_value *out);
+ * may be DISPATCH_LEASE_MS old, and costs no round trip. */
+enum dispatch_outcome dispatch_record_read(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const struct dispatch_record_id *id, bool is_fresh,
+                                           struct dispatch_value *out);
 
-struct service_record {
+struct dispatch_record {
     char *name;
     struct span plain;
 };
-struct service_record_page {
-    struct service_record *records; /* In the byte order of their names. */
+struct dispatch_record_page {
+    struct dispatch_record *records; /* In the byte order of their names. */
     size_t count;
     bool has_more; /* A page also ends early once its values exceed 1 MiB. It is then not empty. */
 };
 /* Lists the records of after->kind whose names sort after after->name, which may be empty. The list is
  * fresh, and leaves out records that expire. `limit` and the name come from the request:
  * INVALID_ARGUMENT as ListKeysRequest describes. */
-enum service_outcome service_record_list(struct service_worker *worker, struct service_call *call,
-                                         const struct service_record_id *after, uint32_t limit,
-                                         struct service_record_page *out);
+enum dispatch_outcome dispatch_record_list(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const struct dispatch_record_id *after, uint32_t limit,
+                                           struct dispatch_record_page *out);
 
-enum service_record_action {
-    SERVICE_RECORD_REFUSE, /* call->why is set. */
-    SERVICE_RECORD_KEEP,
-    SERVICE_RECORD_PUT, /* *next is set, and lives in the arena. */
-    SERVICE_RECORD_DELETE,
+enum dispatch_record_action {
+    DISPATCH_RECORD_REFUSE, /* call->why is set. */
+    DISPATCH_RECORD_KEEP,
+    DISPATCH_RECORD_PUT, /* *next is set, and lives in the arena. */
+    DISPATCH_RECORD_DELETE,
 };
-struct service_record_change {
-    struct service_record_id id;
+struct dispatch_record_change {
+    struct dispatch_record_id id;
     /* Decides from the latest value, which may be missing. Runs again if another write came first. */
-    enum service_record_action (*decide)(const void *ctx, struct service_call *call,
-                                         const struct service_value *latest, struct span *next);
+    enum dispatch_record_action (*decide)(const void *ctx, struct dispatch_call *call,
+                                          const struct dispatch_value *latest, struct span *next);
     /* Sets the kind and the number of the audit event for a PUT. Returns false if the change is no event. */
-    bool (*describe)(const struct service_record_change *change, const struct service_value *latest,
-                     struct span next, struct audit_event *event);
+    bool (*describe)(const struct dispatch_record_change *change,
+                     const struct dispatch_value *latest, struct span next,
+                     struct audit_event *event);
     const void *ctx;
     uint64_t ttl_ms; /* For PUT. 0: the record does not expire. */
     /* For a PUT that must succeed even if the quota is full. The caller bounds the record's growth. */
@@ -69,7 +72,7 @@ struct service_record_change {
     bool has_priority;
     struct span detail; /* Static; for the audit event. */
 };
-struct service_record_changed {
+struct dispatch_record_changed {
     bool existed;      /* The record held a value before. */
     bool is_written;   /* False after KEEP. */
     struct span plain; /* The record's value now; empty if it has none. */
@@ -77,11 +80,12 @@ struct service_record_changed {
 /* Reads, decides and writes as one linearizable step. A call may change several records, one after the other.
  * On success a majority has the write, and so has every other responding member unless it took more than a
  * second. Has the errors of PutIf. A write that does not grow its record succeeds even if the quota is full. */
-enum service_outcome service_record_change(struct service_worker *worker, struct service_call *call,
-                                           const struct service_record_change *change,
-                                           struct service_record_changed *out);
+enum dispatch_outcome dispatch_record_change(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const struct dispatch_record_change *change,
+                                             struct dispatch_record_changed *out);
 /* A change is logged in the audit log once it is written. Call this when a call ends before that is known, so
  * that a caller cannot hide a change by disconnecting. Accepts NULL for records. */
-void service_record_audit_unsettled(const struct service_shared *shared,
-                                    struct service_record_call *records,
-                                    const struct service_written *written);
+void dispatch_record_audit_unsettled(const struct state_shared *shared,
+                                     struct dispatch_record_call *records,
+                                     const struct state_written *written);

@@ -9,32 +9,32 @@
 #include "dispatch/waits.h"
 
 /* The most calls that wait on one worker. Further calls proceed as if their wait had timed out. */
-#define SERVICE_WAIT_COUNT_MAX 4096u
+#define DISPATCH_WAIT_COUNT_MAX 4096u
 /* The memory limit for all of them. Each can hold a full frame plus its decoded form, so without
  * this limit 4096 calls could exhaust any machine. */
-#define SERVICE_WAIT_BYTES_MAX ((size_t)64 * 1024 * 1024)
+#define DISPATCH_WAIT_BYTES_MAX ((size_t)64 * 1024 * 1024)
 /* A wait ends before the call's deadline, so that the response arrives in time. The margin is a
  * tenth of the remaining time, within these bounds. */
-#define SERVICE_ANSWER_MARGIN_MIN_MS 20u
-#define SERVICE_ANSWER_MARGIN_MAX_MS 500u
-#define SERVICE_KEYS_PER_WORKER 256u
+#define DISPATCH_ANSWER_MARGIN_MIN_MS 20u
+#define DISPATCH_ANSWER_MARGIN_MAX_MS 500u
+#define DISPATCH_KEYS_PER_WORKER 256u
 /* Calls of unauthenticated clients wait only while fewer calls than this do. */
-#define SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX (SERVICE_WAIT_COUNT_MAX / 4)
+#define DISPATCH_WAIT_UNAUTHENTICATED_COUNT_MAX (DISPATCH_WAIT_COUNT_MAX / 4)
 
 /* The size of the largest response's struct. */
-#define SERVICE_RESPONSE_BYTES_MAX 256u
+#define DISPATCH_RESPONSE_BYTES_MAX 256u
 
-struct method_row;  /* dispatch/method.h */
-struct service_kms; /* Opaque. */
+struct method_row;      /* dispatch/method.h */
+struct dispatch_runner; /* Opaque. */
 
-struct service_kms_cfg {
-    const struct service_shared *shared; /* Borrowed until close. */
-    const struct feature_env *env;       /* Likewise. */
-    struct service_worker_cfg worker;
+struct dispatch_runner_cfg {
+    const struct state_shared *shared; /* Borrowed until close. */
+    const struct feature_env *env;     /* Likewise. */
+    struct dispatch_worker_cfg worker;
     /* Accept every derivation path that the Python and Rust nodes accepted: the otherwise reserved
      * "data_key", and longer paths. For applications that depend on such keys. */
     bool takes_old_paths;
-    uint32_t key_count; /* Cached apps, and cached named keys; 0: SERVICE_KEYS_PER_WORKER. */
+    uint32_t key_count; /* Cached apps, and cached named keys; 0: DISPATCH_KEYS_PER_WORKER. */
     /* Signals that a call waits for other members, so that replica_next or consensus_step has work.
      * NULL if there are no members. */
     void (*ask_members)(void *ctx);
@@ -42,39 +42,40 @@ struct service_kms_cfg {
 };
 
 /* Creates a service that the caller owns; *out is NULL on error. The connection context
- * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA. */
-RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg);
+ * (rpc_call_context) of every call must be a struct dispatch_caller. NOMEM, QUOTA. */
+RC dispatch_runner_init(struct dispatch_runner **out, const struct dispatch_runner_cfg *cfg);
 
 /* An authorized call. */
-struct service_request {
+struct dispatch_request {
     struct rpc_call *call;
     const struct method_row *row;
     const void *in; /* Borrowed until the call ends. */
     const ProtobufCMessageDescriptor *response;
     ProtobufCClosure closure;
-    const struct service_caller *caller; /* Copied. NULL: the connection's. */
-    void *state;                         /* Becomes the service_call's. */
+    const struct dispatch_caller *caller; /* Copied. NULL: the connection's. */
+    void *state;                          /* Becomes the dispatch_call's. */
 };
 /* On the loop: runs the row's handler, and ends the call now or later. Copies *request. */
-void service_kms_run(struct service_kms *kms, const struct service_request *request);
+void dispatch_run(struct dispatch_runner *kms, const struct dispatch_request *request);
 /* The error for a call without a certificate on a node that is out of service. */
-extern const struct status service_not_serving;
+extern const struct status dispatch_not_serving;
 /* On the loop: queues the worker's new audit events, or with ends_period all of its counts. */
-void service_kms_collect_audit(struct service_kms *kms, bool ends_period);
+void dispatch_runner_collect_audit(struct dispatch_runner *kms, bool ends_period);
 
 /* Returns what the handlers work with, borrowed until close. For a DIRECT handler on the loop. */
-struct service_worker *service_kms_worker(struct service_kms *kms);
+struct dispatch_worker *dispatch_runner_worker(struct dispatch_runner *kms);
 /* Returns the worker's waiting calls, which other services on that worker share. Borrowed until stop. */
-struct service_waits *service_kms_waits(struct service_kms *kms);
+struct dispatch_waits *dispatch_runner_waits(struct dispatch_runner *kms);
 /* On the loop: calls use keys of the master secret with this hash from now on. Keys derived before
  * are wiped. */
-void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]);
+void dispatch_runner_use_secret(struct dispatch_runner *kms,
+                                const uint8_t hash[static KEYS_HASH_BYTES]);
 /* On the loop: returns true if the record's value decrypts under its app's key and name. Decrypts it into
  * the arena. */
-bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
-                            struct arena *arena);
+bool dispatch_runner_is_genuine(struct dispatch_runner *kms, const struct store_remote *record,
+                                struct arena *arena);
 /* Closes the handles. Call it on the loop, or after the loop has stopped. */
-void service_kms_stop(struct service_kms *kms);
+void dispatch_runner_stop(struct dispatch_runner *kms);
 /* Queues the last audit events, wipes the keys, frees *kms and sets it to NULL. Call it after the loop has closed its handles.
  * Accepts NULL in *kms. */
-void service_kms_close(struct service_kms **kms);
+void dispatch_runner_close(struct dispatch_runner **kms);

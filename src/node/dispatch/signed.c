@@ -19,7 +19,7 @@ static struct pass_signed signed_of(const Novakms__V1__SignedUntil *in) {
     struct pass_signed out = { 0 };
     if (in != NULL) {
         out.until_unix_s = in->until;
-        out.signature = service_span(in->signature);
+        out.signature = dispatch_span(in->signature);
     }
     return out;
 }
@@ -52,7 +52,7 @@ static RC check_issued(const struct owner_claim *claim, uint64_t now_unix_ms, st
 
 RC method_claim_app(struct method_call *m, const Novakms__V1__OwnerAuthorization *given,
                     struct owner_claim claim) {
-    const struct service_shared *shared = &m->env->shared;
+    const struct state_shared *shared = &m->env->shared;
     char text[OWNER_CLAIM_BYTES];
     if (given == NULL || given->pass == NULL) {
         return FAIL(&m->why, DENIED,
@@ -64,7 +64,7 @@ RC method_claim_app(struct method_call *m, const Novakms__V1__OwnerAuthorization
     claim.issued_unix_ms = given->issued_unix_ms;
     claim.until_unix_s = given->pass->until;
     TRY(owner_claim_text(&claim, text, &m->why));
-    TRY(check_issued(&claim, service_clock_unix_ms(shared->clock, m->now_ms), &m->why));
+    TRY(check_issued(&claim, state_clock_unix_ms(shared->clock, m->now_ms), &m->why));
     m->caller.app_id = claim.app_id;
     m->caller.issued_unix_ms = claim.issued_unix_ms;
     return method_claim(m, text,
@@ -88,7 +88,7 @@ RC method_find_owner(struct method_call *m, uint64_t app_id, struct registry_sig
     *out = app.owner;
     /* A development node's wallet owns the apps for which its registry file names no owner. */
     if (wallet_is_zero(&out->wallet) && !m->env->shared.is_on_chain) {
-        out->wallet = service_status_wallet(m->env->status);
+        out->wallet = state_status_wallet(m->env->status);
     }
     return OK;
 }
@@ -107,8 +107,8 @@ static RC check_owner_cb(void *ctx, struct span text, struct span signature, str
         return registry_service_verify(env->registry, &owner->of_app, text, signature, why);
     }
     return owner->m->row->signing->takes_backups
-               ? service_owner_check_taker(&env->shared, text, signature, why)
-               : service_owner_check(env->shared.owner, text, signature, why);
+               ? state_owner_check_taker(&env->shared, text, signature, why)
+               : state_owner_check(env->shared.owner, text, signature, why);
 }
 
 /* ---- Verification ---- */
@@ -156,14 +156,14 @@ static RC verify_owner_or_delegate(struct method_call *m, const struct pass_judg
 
 /* A stranded node cannot compare its clock with the chain's, so it ignores steps of the host's clock. */
 static uint64_t unix_ms_of(const struct method_call *m) {
-    const struct service_clock *clock = m->env->shared.clock;
+    const struct state_clock *clock = m->env->shared.clock;
     return m->is_stranded && m->row->signing->takes_backups
-               ? service_clock_steady_unix_ms(clock, m->now_ms)
-               : service_clock_unix_ms(clock, m->now_ms);
+               ? state_clock_steady_unix_ms(clock, m->now_ms)
+               : state_clock_unix_ms(clock, m->now_ms);
 }
 
 RC method_verify(struct method_call *m) {
-    const struct service_shared *shared = &m->env->shared;
+    const struct state_shared *shared = &m->env->shared;
     const struct method_signing *rules = m->row->signing;
     const enum method_caller by = m->row->caller;
     if (m->claim.text.len == 0) {

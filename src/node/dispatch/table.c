@@ -6,7 +6,7 @@
 
 /* Not inlined, because its locals would be zeroed for every call of an application. */
 __attribute__((noinline)) static void run_guarded(const struct dispatch_table *table,
-                                                  struct service_request request) {
+                                                  struct dispatch_request request) {
     const struct method_row *row = request.row;
     struct method_call m = { .env = table->env,
                              .row = row,
@@ -28,7 +28,7 @@ __attribute__((noinline)) static void run_guarded(const struct dispatch_table *t
     }
     request.caller = method_needs_certificate(row) ? NULL : &m.caller;
     request.state = m.state;
-    service_kms_run(table->env->workers[table->worker_idx].kms, &request);
+    dispatch_run(table->env->workers[table->worker_idx].kms, &request);
 }
 
 static void invoke_cb(ProtobufCService *base, unsigned method_idx, const ProtobufCMessage *in,
@@ -36,16 +36,16 @@ static void invoke_cb(ProtobufCService *base, unsigned method_idx, const Protobu
     const struct dispatch_service *service = (const struct dispatch_service *)base;
     const struct dispatch_table *table = service->table;
     const struct method_row *row = service->rules[method_idx].ctx;
-    const struct service_request request = { .call = rpc_call_from(closure_data),
-                                             .row = row,
-                                             .in = in,
-                                             .response =
-                                                 base->descriptor->methods[method_idx].output,
-                                             .closure = closure };
+    const struct dispatch_request request = { .call = rpc_call_from(closure_data),
+                                              .row = row,
+                                              .in = in,
+                                              .response =
+                                                  base->descriptor->methods[method_idx].output,
+                                              .closure = closure };
     /* The authority has enforced all of such a row. */
     if (row->caller == METHOD_BY_APPLICATION && row->run != NULL && row->admit == NULL &&
         row->check == NULL) {
-        service_kms_run(table->env->workers[table->worker_idx].kms, &request);
+        dispatch_run(table->env->workers[table->worker_idx].kms, &request);
     } else {
         run_guarded(table, request);
     }

@@ -6,28 +6,28 @@
 
 #include <utlist.h>
 
-struct service_lane {
-    struct service_turns *turns;
-    struct service_lane *prev;
-    struct service_lane *next;
+struct dispatch_lane {
+    struct dispatch_turns *turns;
+    struct dispatch_lane *prev;
+    struct dispatch_lane *next;
     uint64_t app_id;
-    struct service_turn *first; /* Never NULL: an empty lane is freed. */
+    struct dispatch_turn *first; /* Never NULL: an empty lane is freed. */
     size_t bytes;
 };
 
-void service_turns_init(struct service_turns *turns, uv_loop_t *loop, uint64_t (*now_us)(void)) {
-    *turns = (struct service_turns){ .now_us = now_us };
+void dispatch_turns_init(struct dispatch_turns *turns, uv_loop_t *loop, uint64_t (*now_us)(void)) {
+    *turns = (struct dispatch_turns){ .now_us = now_us };
     ASSERT(uv_idle_init(loop, &turns->idle) == 0);
     turns->idle.data = turns;
 }
 
-void service_turns_stop(struct service_turns *turns) {
+void dispatch_turns_stop(struct dispatch_turns *turns) {
     if (uv_is_closing((uv_handle_t *)&turns->idle) == 0) {
         uv_close((uv_handle_t *)&turns->idle, NULL);
     }
 }
 
-void service_turns_end(struct service_turns *turns) {
+void dispatch_turns_end(struct dispatch_turns *turns) {
     if (turns->began_us != 0) {
         turns->spent_us += turns->now_us() - turns->began_us;
         turns->began_us = 0;
@@ -35,28 +35,28 @@ void service_turns_end(struct service_turns *turns) {
     turns->is_granted = false;
 }
 
-bool service_turns_begin(struct service_turns *turns) {
+bool dispatch_turns_begin(struct dispatch_turns *turns) {
     bool is_granted = turns->is_granted;
-    service_turns_end(turns);
-    if (!is_granted && (turns->lanes != NULL || turns->spent_us >= SERVICE_SLICE_US)) {
+    dispatch_turns_end(turns);
+    if (!is_granted && (turns->lanes != NULL || turns->spent_us >= DISPATCH_SLICE_US)) {
         return false;
     }
     turns->began_us = turns->now_us();
     return true;
 }
 
-static void unlink_lane(struct service_lane *lane) {
+static void unlink_lane(struct dispatch_lane *lane) {
     DL_DELETE(lane->turns->lanes, lane);
 }
 
-static void append_lane(struct service_lane *lane) {
+static void append_lane(struct dispatch_lane *lane) {
     DL_APPEND(lane->turns->lanes, lane);
 }
 
 /* Removes a call from its queue. */
 static void leave_cb(void *ctx) {
-    struct service_turn *turn = ctx;
-    struct service_lane *lane = turn->lane;
+    struct dispatch_turn *turn = ctx;
+    struct dispatch_lane *lane = turn->lane;
     DL_DELETE(lane->first, turn);
     lane->bytes -= turn->bytes;
     lane->turns->bytes -= turn->bytes;
@@ -66,9 +66,9 @@ static void leave_cb(void *ctx) {
     }
 }
 
-static void resume_next(struct service_turns *turns) {
-    struct service_lane *lane = turns->lanes;
-    struct service_turn *turn = lane->first;
+static void resume_next(struct dispatch_turns *turns) {
+    struct dispatch_lane *lane = turns->lanes;
+    struct dispatch_turn *turn = lane->first;
     unlink_lane(lane);
     append_lane(lane);
     leave_cb(turn);
@@ -76,14 +76,14 @@ static void resume_next(struct service_turns *turns) {
     turns->is_granted = true;
     turns->began_us = turns->now_us();
     turn->resume(turn->ctx);
-    service_turns_end(turns);
+    dispatch_turns_end(turns);
 }
 
 /* Runs once in each iteration of the loop, and keeps the loop from sleeping. */
 static void idle_cb(uv_idle_t *idle) {
-    struct service_turns *turns = idle->data;
+    struct dispatch_turns *turns = idle->data;
     turns->spent_us = 0;
-    while (turns->lanes != NULL && turns->spent_us < SERVICE_SLICE_US) {
+    while (turns->lanes != NULL && turns->spent_us < DISPATCH_SLICE_US) {
         resume_next(turns);
     }
     if (turns->lanes == NULL) {
@@ -91,19 +91,19 @@ static void idle_cb(uv_idle_t *idle) {
     }
 }
 
-RC service_turns_add(struct service_turns *turns, uint64_t app_id, struct service_turn *turn) {
+RC dispatch_turns_add(struct dispatch_turns *turns, uint64_t app_id, struct dispatch_turn *turn) {
     ENSURE(uv_is_closing((uv_handle_t *)&turns->idle) == 0, QUOTA);
-    struct service_lane *lane = NULL;
+    struct dispatch_lane *lane = NULL;
     DL_SEARCH_SCALAR(turns->lanes, lane, app_id, app_id);
     turn->bytes = rpc_call_held_bytes(turn->call);
     if (lane == NULL) {
         lane = malloc(sizeof(*lane));
         ENSURE(lane != NULL, NOMEM);
-        *lane = (struct service_lane){ .turns = turns, .app_id = app_id };
+        *lane = (struct dispatch_lane){ .turns = turns, .app_id = app_id };
         append_lane(lane);
     } else {
-        ENSURE(lane->bytes + turn->bytes <= SERVICE_TURNS_APP_BYTES_MAX, QUOTA);
-        ENSURE(turns->bytes + turn->bytes <= SERVICE_TURNS_BYTES_MAX, QUOTA);
+        ENSURE(lane->bytes + turn->bytes <= DISPATCH_TURNS_APP_BYTES_MAX, QUOTA);
+        ENSURE(turns->bytes + turn->bytes <= DISPATCH_TURNS_BYTES_MAX, QUOTA);
     }
     turn->lane = lane;
     DL_APPEND(lane->first, turn);

@@ -10,32 +10,32 @@
 
 #include "rpc/server.h"
 
-#define SERVICE_SLICE_US 500u
+#define DISPATCH_SLICE_US 500u
 /* Limits for the memory of queued calls: of one application, and of all. An application with an empty queue
  * may always add one call. */
-#define SERVICE_TURNS_APP_BYTES_MAX ((size_t)32 * 1024 * 1024)
-#define SERVICE_TURNS_BYTES_MAX ((size_t)128 * 1024 * 1024)
+#define DISPATCH_TURNS_APP_BYTES_MAX ((size_t)32 * 1024 * 1024)
+#define DISPATCH_TURNS_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
-struct service_lane; /* One application's queue. */
+struct dispatch_lane; /* One application's queue. */
 
 /* A queued call. It lives in the call's arena. */
-struct service_turn {
+struct dispatch_turn {
     struct rpc_call *call;
-    /* Continues the call. Its next service_turns_begin succeeds. */
+    /* Continues the call. Its next dispatch_turns_begin succeeds. */
     void (*resume)(void *ctx);
     void *ctx;
     /* The queue owns the rest. */
-    struct service_lane *lane;
-    struct service_turn *prev;
-    struct service_turn *next;
+    struct dispatch_lane *lane;
+    struct dispatch_turn *prev;
+    struct dispatch_turn *next;
     size_t bytes;
 };
 
 /* Embedded. */
-struct service_turns {
+struct dispatch_turns {
     uint64_t (*now_us)(void); /* Monotonic, and never 0. */
     uv_idle_t idle;           /* Active while calls are queued. */
-    struct service_lane *lanes;
+    struct dispatch_lane *lanes;
     size_t bytes;
     uint64_t spent_us; /* Of the current slice. */
     uint64_t began_us; /* 0 unless slow work is running. */
@@ -43,14 +43,14 @@ struct service_turns {
 };
 
 /* Call it before the worker starts. */
-void service_turns_init(struct service_turns *turns, uv_loop_t *loop, uint64_t (*now_us)(void));
+void dispatch_turns_init(struct dispatch_turns *turns, uv_loop_t *loop, uint64_t (*now_us)(void));
 /* Closes the handle. Queued calls stay until they end. Call it on the loop, or after the loop has stopped. */
-void service_turns_stop(struct service_turns *turns);
+void dispatch_turns_stop(struct dispatch_turns *turns);
 
-/* Returns true if slow work may run now. Its time counts until service_turns_end. A long call may ask again
+/* Returns true if slow work may run now. Its time counts until dispatch_turns_end. A long call may ask again
  * between its steps. */
-bool service_turns_begin(struct service_turns *turns);
+bool dispatch_turns_begin(struct dispatch_turns *turns);
 /* Does nothing unless slow work is running. */
-void service_turns_end(struct service_turns *turns);
+void dispatch_turns_end(struct dispatch_turns *turns);
 /* Queues a call. It is resumed later, or dropped if it ends in another way. QUOTA, NOMEM. */
-RC service_turns_add(struct service_turns *turns, uint64_t app_id, struct service_turn *turn);
+RC dispatch_turns_add(struct dispatch_turns *turns, uint64_t app_id, struct dispatch_turn *turn);

@@ -7,7 +7,7 @@
 #include "auth_base/rules.h"
 #include "dispatch/checks.h"
 
-enum service_outcome service_fail_internal(struct service_call *call, struct rc rc) {
+enum dispatch_outcome dispatch_fail_internal(struct dispatch_call *call, struct rc rc) {
     if (rc.err == E_DENIED) {
         status_set(&call->why, STATUS_PERMISSION_DENIED, "the app's id is reserved");
     } else if (rc.err == E_NOMEM) {
@@ -16,37 +16,37 @@ enum service_outcome service_fail_internal(struct service_call *call, struct rc 
     } else {
         status_set(&call->why, STATUS_INTERNAL, "the node failed: %s", err_text(rc.err));
     }
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-enum service_outcome service_fail_not_found(struct service_call *call,
-                                            const struct store_stamp *stamp) {
+enum dispatch_outcome dispatch_fail_not_found(struct dispatch_call *call,
+                                              const struct store_stamp *stamp) {
     status_set(&call->why, STATUS_NOT_FOUND, "key: holds no value");
     call->stamp = *stamp;
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-bool service_may_use_keys(const struct service_worker *worker, const struct service_call *call) {
+bool dispatch_may_use_keys(const struct dispatch_worker *worker, const struct dispatch_call *call) {
     return !auth_app_is_reserved(call->caller->app_id) || worker->is_for_node;
 }
 
-RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
-                       const struct keys_app **out) {
-    ENSURE(service_may_use_keys(worker, call), DENIED);
+RC dispatch_app_keys_of(struct dispatch_worker *worker, const struct dispatch_call *call,
+                        const struct keys_app **out) {
+    ENSURE(dispatch_may_use_keys(worker, call), DENIED);
     return keys_apps_get(worker->keys, call->caller->app_id, out);
 }
 
-enum service_outcome service_take_turn(const struct service_worker *worker,
-                                       struct service_call *call) {
-    if (worker->turns == NULL || service_turns_begin(worker->turns)) {
-        return SERVICE_ANSWERED;
+enum dispatch_outcome dispatch_take_turn(const struct dispatch_worker *worker,
+                                         struct dispatch_call *call) {
+    if (worker->turns == NULL || dispatch_turns_begin(worker->turns)) {
+        return DISPATCH_ANSWERED;
     }
-    call->awaited = SERVICE_AWAITS_TURN;
-    return SERVICE_WAITS;
+    call->awaited = DISPATCH_AWAITS_TURN;
+    return DISPATCH_WAITS;
 }
 
-RC service_item_status(struct arena *arena, const struct status *status,
-                       Novakms__V1__ItemStatus **out) {
+RC dispatch_item_status(struct arena *arena, const struct status *status,
+                        Novakms__V1__ItemStatus **out) {
     Novakms__V1__ItemStatus *item = arena_take(arena, sizeof(*item));
     ENSURE(item != NULL, NOMEM);
     novakms__v1__item_status__init(item);
@@ -61,8 +61,8 @@ RC service_item_status(struct arena *arena, const struct status *status,
     return OK;
 }
 
-RC service_stamp_out(struct arena *arena, const struct store_stamp *stamp,
-                     Novakms__V1__Stamp **out) {
+RC dispatch_stamp_out(struct arena *arena, const struct store_stamp *stamp,
+                      Novakms__V1__Stamp **out) {
     *out = NULL;
     if (store_stamp_is_none(stamp)) {
         return OK;
@@ -80,9 +80,10 @@ RC service_stamp_out(struct arena *arena, const struct store_stamp *stamp,
     return OK;
 }
 
-void service_explain_refusal(const struct service_worker *worker, const struct service_call *call,
-                             enum store_refusal refusal, struct status *why) {
-    const struct store_cfg *cfg = service_kv_cfg(worker->shared->kv);
+void dispatch_explain_refusal(const struct dispatch_worker *worker,
+                              const struct dispatch_call *call, enum store_refusal refusal,
+                              struct status *why) {
+    const struct store_cfg *cfg = state_store_cfg(worker->shared->kv);
     switch (refusal) {
     case STORE_REFUSED_APP_BYTES:
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
@@ -109,7 +110,7 @@ void service_explain_refusal(const struct service_worker *worker, const struct s
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "%s: is dated more than %" PRIu64
                    " ms (MAX_CLOCK_SKEW_MS) ahead of this node's clock",
-                   service_shown_max(&call->shown) == &call->shown.wrote ? "wrote" : "seen",
+                   state_shown_max(&call->shown) == &call->shown.wrote ? "wrote" : "seen",
                    cfg->clock_skew_ms);
         break;
     case STORE_REFUSED_CLOCK:
@@ -141,25 +142,25 @@ void service_explain_refusal(const struct service_worker *worker, const struct s
     }
 }
 
-RC service_seal_value(struct service_worker *worker, struct service_call *call, struct span key,
-                      struct span value, struct span *out) {
+RC dispatch_seal_value(struct dispatch_worker *worker, struct dispatch_call *call, struct span key,
+                       struct span value, struct span *out) {
     const struct keys_app *keys = NULL;
-    TRY(service_app_keys_of(worker, call, &keys));
-    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
-    uint8_t *ciphertext = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
+    TRY(dispatch_app_keys_of(worker, call, &keys));
+    const struct state_seal seal = { &keys->seal, call->caller->app_id, key };
+    uint8_t *ciphertext = arena_take(call->arena, STATE_SEAL_BYTES + value.len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_nonce(&worker->nonces, ciphertext, XAES_NONCE_BYTES));
-    TRY(service_seal_encrypt(&seal, value, ciphertext));
-    *out = (struct span){ ciphertext, SERVICE_SEAL_BYTES + value.len };
+    TRY(state_seal_encrypt(&seal, value, ciphertext));
+    *out = (struct span){ ciphertext, STATE_SEAL_BYTES + value.len };
     return OK;
 }
 
 /* A presented timestamp that never arrived here may be forged. It may therefore move this node's
  * clock ahead by at most half of the skew that other nodes accept. */
-struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
-                                           const struct service_call *call) {
-    struct store_stamp stamp = *service_shown_max(&call->shown);
-    uint64_t ahead_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms / 2;
+struct store_stamp dispatch_stamp_to_follow(const struct dispatch_worker *worker,
+                                            const struct dispatch_call *call) {
+    struct store_stamp stamp = *state_shown_max(&call->shown);
+    uint64_t ahead_ms = state_store_cfg(worker->shared->kv)->clock_skew_ms / 2;
     uint64_t hlc_max = (call->now_unix_ms + ahead_ms) << STORE_HLC_LOGICAL_BITS;
     if (call->may_miss && stamp.hlc > hlc_max) {
         stamp.hlc = hlc_max;
@@ -169,45 +170,45 @@ struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
 }
 
 /* Incarnations are never reused, so an equal one proves that the store was not reset in between. */
-void service_note_incarnation(struct service_written *written, const struct store_stamp *stamp) {
+void dispatch_note_incarnation(struct state_written *written, const struct store_stamp *stamp) {
     bool is_same = span_equal((struct span){ stamp->writer, sizeof(stamp->writer) },
                               (struct span){ written->incarnation, sizeof(written->incarnation) });
     written->is_torn = written->is_torn || !is_same;
 }
 
-bool service_put_one(struct service_worker *worker, struct service_call *call,
-                     const struct service_put *put, struct store_stamp *stamp, struct status *why) {
+bool dispatch_put_one(struct dispatch_worker *worker, struct dispatch_call *call,
+                      const struct kv_put *put, struct store_stamp *stamp, struct status *why) {
     struct store_write write = {
         .app_id = call->caller->app_id,
         .key = put->key,
         .ttl_ms = put->ttl_ms,
         .now_unix_ms = call->now_unix_ms,
-        .seen = service_stamp_to_follow(worker, call),
+        .seen = dispatch_stamp_to_follow(worker, call),
         .only_new = put->only_new,
         .was_here = call->caller->app_id == AUTH_APP_ID_CLUSTER,
     };
-    struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.ciphertext);
+    struct rc rc = dispatch_seal_value(worker, call, put->key, put->value, &write.ciphertext);
     if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
+        (void)dispatch_fail_internal(call, rc);
         *why = call->why;
         return false;
     }
     struct store_written written = { 0 };
-    rc = service_kv_put(worker->shared->kv, &write, &written);
+    rc = state_store_put(worker->shared->kv, &write, &written);
     if (rc.err != E_OK) {
-        service_explain_refusal(worker, call, written.refusal, why);
+        dispatch_explain_refusal(worker, call, written.refusal, why);
         return false;
     }
-    service_note_incarnation(&call->written, &written.stamp);
+    dispatch_note_incarnation(&call->written, &written.stamp);
     *stamp = written.stamp;
     return true;
 }
 
-bool service_explain_hold(const struct service_shared *shared, struct status *why) {
+bool dispatch_explain_hold(const struct state_shared *shared, struct status *why) {
     uint8_t hold[REPLICA_HOLD_BYTES] = { 0 };
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     (void)replica_is_held(shared->replica, hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     bool is_takeover = replica_hold_is_takeover(hold);
     const char *reason = "the cluster's data was lost: restore a backup, or resume without one";
     if (is_takeover) {
@@ -224,57 +225,57 @@ bool service_explain_hold(const struct service_shared *shared, struct status *wh
     return is_takeover;
 }
 
-bool service_check_call(const struct service_worker *worker, struct service_call *call,
-                        const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
+bool dispatch_check_call(const struct dispatch_worker *worker, struct dispatch_call *call,
+                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
     if (auth_app_is_reserved(call->caller->app_id)) {
-        (void)service_fail_internal(call, ERR(DENIED));
+        (void)dispatch_fail_internal(call, ERR(DENIED));
         return false;
     }
     if (worker->shared->is_data_held != NULL && atomic_load(worker->shared->is_data_held)) {
-        (void)service_explain_hold(worker->shared, &call->why);
+        (void)dispatch_explain_hold(worker->shared, &call->why);
         return false;
     }
-    return service_check_shown(worker, call, seen, wrote);
+    return dispatch_check_shown(worker, call, seen, wrote);
 }
 
-bool service_check_shown(const struct service_worker *worker, struct service_call *call,
-                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
-    const struct service_stamp_cfg cfg = {
+bool dispatch_check_shown(const struct dispatch_worker *worker, struct dispatch_call *call,
+                          const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
+    const struct dispatch_stamp_cfg cfg = {
         .now_unix_ms = call->now_unix_ms,
-        .skew_max_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms,
+        .skew_max_ms = state_store_cfg(worker->shared->kv)->clock_skew_ms,
     };
-    return service_check_stamp("seen", seen, &cfg, &call->shown.seen, &call->why) &&
-           service_check_stamp("wrote", wrote, &cfg, &call->shown.wrote, &call->why);
+    return dispatch_check_stamp("seen", seen, &cfg, &call->shown.seen, &call->why) &&
+           dispatch_check_stamp("wrote", wrote, &cfg, &call->shown.wrote, &call->why);
 }
 
-bool service_has_caught_up(const struct service_worker *worker, struct service_call *call) {
+bool dispatch_has_caught_up(const struct dispatch_worker *worker, struct dispatch_call *call) {
     /* An incarnation's version vector only grows, so the result holds after the lock is
      * released. */
-    service_kv_writer(worker->shared->kv, call->written.incarnation);
-    return call->may_miss || service_kv_covers(worker->shared->kv, &call->shown);
+    state_store_writer(worker->shared->kv, call->written.incarnation);
+    return call->may_miss || state_store_covers(worker->shared->kv, &call->shown);
 }
 
-enum service_outcome service_settle(struct service_worker *worker, struct service_call *call) {
-    struct service_written *written = &call->written;
-    const struct service_shared *shared = worker->shared;
+enum dispatch_outcome dispatch_settle(struct dispatch_worker *worker, struct dispatch_call *call) {
+    struct state_written *written = &call->written;
+    const struct state_shared *shared = worker->shared;
     if (written->is_torn) {
         call->may_miss = true;
         status_set(&call->why, STATUS_UNKNOWN,
                    "the node had to discard its data during the call; write it again");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (written->count == 0 || written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
-    const struct store *store = service_kv_lock(shared->kv);
-    bool is_met = service_is_durable(shared->replica, store, written, &written->ack_count);
-    service_kv_unlock(shared->kv, false);
+    const struct store *store = state_store_lock(shared->kv);
+    bool is_met = state_is_durable(shared->replica, store, written, &written->ack_count);
+    state_store_unlock(shared->kv, false);
     if (is_met) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (!call->is_over) {
-        call->awaited = SERVICE_AWAITS_ACKS;
-        return SERVICE_WAITS;
+        call->awaited = DISPATCH_AWAITS_ACKS;
+        return DISPATCH_WAITS;
     }
     status_set(&call->why, STATUS_DEADLINE_EXCEEDED,
                "durability: stored here and on %" PRIu32 " peers; that is not enough for %s",
@@ -282,10 +283,10 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
                written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM ? "QUORUM"
                                                                                  : "ONE_PEER");
     call->stamp = written->stamp;
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-void service_note_written(struct service_call *call, const struct store_stamp *stamp) {
+void dispatch_note_written(struct dispatch_call *call, const struct store_stamp *stamp) {
     call->written.count++;
     if (store_stamp_compare(stamp, &call->written.stamp) > 0) {
         call->written.stamp = *stamp;
@@ -293,32 +294,33 @@ void service_note_written(struct service_call *call, const struct store_stamp *s
 }
 
 /* Decrypts in place. */
-static RC open_value(struct service_worker *worker, struct service_call *call, struct span key,
-                     const struct service_kv_value *value) {
+static RC open_value(struct dispatch_worker *worker, struct dispatch_call *call, struct span key,
+                     const struct state_store_value *value) {
     const struct keys_app *keys = NULL;
-    TRY(service_app_keys_of(worker, call, &keys));
-    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
-    ENSURE(value->ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
+    TRY(dispatch_app_keys_of(worker, call, &keys));
+    const struct state_seal seal = { &keys->seal, call->caller->app_id, key };
+    ENSURE(value->ciphertext_len >= STATE_SEAL_BYTES, TRUNCATED);
     const struct span stored = { value->ciphertext, value->ciphertext_len };
-    return service_seal_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
+    return state_seal_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
 }
 
-bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,
-                        const struct service_kv_value *value, struct status *why) {
+bool dispatch_open_value(struct dispatch_worker *worker, struct dispatch_call *call,
+                         struct span key, const struct state_store_value *value,
+                         struct status *why) {
     struct rc rc = open_value(worker, call, key, value);
     if (rc.err == E_BAD_AUTH || rc.err == E_TRUNCATED) {
         status_set(why, STATUS_DATA_LOSS, "key: its stored value does not decrypt");
     } else if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
+        (void)dispatch_fail_internal(call, rc);
         *why = call->why;
     }
     return rc.err == E_OK;
 }
 
-RC service_get_one(struct service_worker *worker, struct service_call *call,
-                   const struct service_kv_query *query, struct service_kv_value *value,
-                   struct status *why) {
-    struct rc rc = service_kv_get(worker->shared->kv, query, call->arena, value);
+RC dispatch_get_one(struct dispatch_worker *worker, struct dispatch_call *call,
+                    const struct state_store_query *query, struct state_store_value *value,
+                    struct status *why) {
+    struct rc rc = state_store_get(worker->shared->kv, query, call->arena, value);
     if (rc.err == E_AGAIN || rc.err == E_QUOTA) {
         return rc;
     }
@@ -327,9 +329,9 @@ RC service_get_one(struct service_worker *worker, struct service_call *call,
         return rc;
     }
     if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
+        (void)dispatch_fail_internal(call, rc);
         *why = call->why;
         return ERR(DENIED);
     }
-    return service_open_value(worker, call, query->key, value, why) ? OK : ERR(DENIED);
+    return dispatch_open_value(worker, call, query->key, value, why) ? OK : ERR(DENIED);
 }

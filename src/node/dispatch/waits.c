@@ -8,30 +8,30 @@
 /* Calls that a thread checks after changing the store. With more, it just wakes their worker. */
 #define CHECK_COUNT_MAX 16u
 
-static void list_init(struct service_link *head) {
-    *head = (struct service_link){ head, head };
+static void list_init(struct dispatch_link *head) {
+    *head = (struct dispatch_link){ head, head };
 }
 
-static void list_add(struct service_link *head, struct service_link *link) {
-    *link = (struct service_link){ head->prev, head };
+static void list_add(struct dispatch_link *head, struct dispatch_link *link) {
+    *link = (struct dispatch_link){ head->prev, head };
     head->prev->next = link;
     head->prev = link;
 }
 
-static void list_remove(struct service_link *link) {
+static void list_remove(struct dispatch_link *link) {
     link->prev->next = link->next;
     link->next->prev = link->prev;
     list_init(link);
 }
 
-static struct service_wait *wait_of(struct service_link *link) {
-    return (struct service_wait *)(void *)link;
+static struct dispatch_wait *wait_of(struct dispatch_link *link) {
+    return (struct dispatch_wait *)(void *)link;
 }
 
 static void timer_cb(uv_timer_t *timer);
 
 /* A timer that fires early is harmless, so it is only ever moved to an earlier time. */
-static void set_timer(struct service_waits *waits, uint64_t at_ms) {
+static void set_timer(struct dispatch_waits *waits, uint64_t at_ms) {
     uint64_t now_ms = uv_now(waits->cfg.worker.loop);
     if (waits->timer_at_ms != 0 && waits->timer_at_ms <= at_ms) {
         return;
@@ -41,7 +41,7 @@ static void set_timer(struct service_waits *waits, uint64_t at_ms) {
 }
 
 /* Removes the call from whichever list it is in. */
-static void leave(struct service_wait *wait) {
+static void leave(struct dispatch_wait *wait) {
     list_remove(&wait->link);
     if (wait->waits != NULL) {
         atomic_fetch_sub(&wait->waits->count, 1);
@@ -52,23 +52,23 @@ static void leave(struct service_wait *wait) {
 
 /* The call ended without a response: it was cancelled, timed out or lost its connection. */
 static void ended_cb(void *ctx) {
-    struct service_wait *wait = ctx;
-    struct service_kv *kv = wait->waits->cfg.kv;
-    (void)service_kv_lock(kv);
+    struct dispatch_wait *wait = ctx;
+    struct state_store *kv = wait->waits->cfg.kv;
+    (void)state_store_lock(kv);
     leave(wait);
-    service_kv_unlock(kv, false);
+    state_store_unlock(kv, false);
     if (wait->abandon != NULL) {
         wait->abandon(wait);
     }
 }
 
-bool service_waits_has_capacity(const struct service_waits *waits, const struct rpc_call *call) {
+bool dispatch_waits_has_capacity(const struct dispatch_waits *waits, const struct rpc_call *call) {
     size_t bytes = rpc_call_held_bytes(call);
     return atomic_load_explicit(&waits->count, memory_order_relaxed) < waits->cfg.count_max &&
            bytes <= waits->cfg.bytes_max && waits->bytes <= waits->cfg.bytes_max - bytes;
 }
 
-void service_waits_add(struct service_waits *waits, struct service_wait *wait) {
+void dispatch_waits_add(struct dispatch_waits *waits, struct dispatch_wait *wait) {
     wait->waits = waits;
     atomic_fetch_add(&waits->count, 1);
     wait->bytes = rpc_call_held_bytes(wait->call);
@@ -76,22 +76,22 @@ void service_waits_add(struct service_waits *waits, struct service_wait *wait) {
     rpc_call_on_end(wait->call, ended_cb, wait);
     /* The event may have happened between the caller's check and the count above, without a
      * notification. */
-    const struct store *store = service_kv_lock(waits->cfg.kv);
+    const struct store *store = state_store_lock(waits->cfg.kv);
     list_add(&waits->waiting, &wait->link);
     bool is_due = wait->is_due(wait, store);
-    service_kv_unlock(waits->cfg.kv, false);
+    state_store_unlock(waits->cfg.kv, false);
     set_timer(waits, is_due ? 0 : wait->until_ms);
 }
 
 /* Moves the calls that are due or timed out to `ready`. Returns the next timeout of the others. */
-static uint64_t take_due(struct service_waits *waits, struct service_link *ready) {
+static uint64_t take_due(struct dispatch_waits *waits, struct dispatch_link *ready) {
     uint64_t now_ms = uv_now(waits->cfg.worker.loop);
     uint64_t next_at_ms = UINT64_MAX;
-    struct service_link *at = waits->waiting.next;
+    struct dispatch_link *at = waits->waiting.next;
     while (at != &waits->waiting) {
-        const struct store *store = service_kv_lock(waits->cfg.kv);
+        const struct store *store = state_store_lock(waits->cfg.kv);
         for (unsigned i = 0; i < LOOK_STEP && at != &waits->waiting; i++) {
-            struct service_wait *wait = wait_of(at);
+            struct dispatch_wait *wait = wait_of(at);
             at = at->next;
             wait->is_due_now = wait->is_due(wait, store);
             if (wait->is_due_now || wait->until_ms <= now_ms) {
@@ -101,20 +101,20 @@ static uint64_t take_due(struct service_waits *waits, struct service_link *ready
                 next_at_ms = wait->until_ms;
             }
         }
-        service_kv_unlock(waits->cfg.kv, false);
+        state_store_unlock(waits->cfg.kv, false);
     }
     return next_at_ms;
 }
 
-static void resume_due(struct service_waits *waits) {
-    struct service_link ready;
+static void resume_due(struct dispatch_waits *waits) {
+    struct dispatch_link ready;
     list_init(&ready);
     uint64_t next_at_ms = take_due(waits, &ready);
     if (next_at_ms != UINT64_MAX) {
         set_timer(waits, next_at_ms);
     }
     while (ready.next != &ready) {
-        struct service_wait *wait = wait_of(ready.next);
+        struct dispatch_wait *wait = wait_of(ready.next);
         leave(wait);
         rpc_call_on_end(wait->call, NULL, NULL);
         wait->resume(wait, wait->is_due_now);
@@ -122,19 +122,19 @@ static void resume_due(struct service_waits *waits) {
 }
 
 static void timer_cb(uv_timer_t *timer) {
-    struct service_waits *waits = timer->data;
+    struct dispatch_waits *waits = timer->data;
     waits->timer_at_ms = 0;
     resume_due(waits);
 }
 
 static void wake(void *arg) {
-    struct service_waits *waits = arg;
+    struct dispatch_waits *waits = arg;
     atomic_store(&waits->is_wake_posted, false);
     resume_due(waits);
 }
 
-void service_waits_wake(struct service_waits *waits) {
-    const struct service_waits_cfg *cfg = &waits->cfg;
+void dispatch_waits_wake(struct dispatch_waits *waits) {
+    const struct dispatch_waits_cfg *cfg = &waits->cfg;
     if (!atomic_exchange(&waits->is_wake_posted, true) &&
         !cfg->worker.post(cfg->worker.post_ctx, cfg->worker.idx, wake, waits)) {
         atomic_store(&waits->is_wake_posted, false);
@@ -142,37 +142,37 @@ void service_waits_wake(struct service_waits *waits) {
 }
 
 /* On any thread. Most changes end no wait, and waking a worker costs far more than this check. */
-static bool may_be_due(struct service_waits *waits) {
-    const struct store *store = service_kv_lock(waits->cfg.kv);
+static bool may_be_due(struct dispatch_waits *waits) {
+    const struct store *store = state_store_lock(waits->cfg.kv);
     bool may = atomic_load(&waits->count) > CHECK_COUNT_MAX;
-    for (struct service_link *at = waits->waiting.next; !may && at != &waits->waiting;
+    for (struct dispatch_link *at = waits->waiting.next; !may && at != &waits->waiting;
          at = at->next) {
         may = wait_of(at)->is_due(wait_of(at), store);
     }
-    service_kv_unlock(waits->cfg.kv, false);
+    state_store_unlock(waits->cfg.kv, false);
     return may;
 }
 
 /* On any thread. */
 static void store_changed_cb(void *ctx) {
-    struct service_waits *waits = ctx;
+    struct dispatch_waits *waits = ctx;
     if (atomic_load(&waits->count) > 0 && !atomic_load(&waits->is_wake_posted) &&
         may_be_due(waits)) {
-        service_waits_wake(waits);
+        dispatch_waits_wake(waits);
     }
 }
 
-RC service_waits_init(struct service_waits *waits, const struct service_waits_cfg *cfg) {
-    *waits = (struct service_waits){ .cfg = *cfg };
+RC dispatch_waits_init(struct dispatch_waits *waits, const struct dispatch_waits_cfg *cfg) {
+    *waits = (struct dispatch_waits){ .cfg = *cfg };
     list_init(&waits->waiting);
-    TRY(service_kv_listen(cfg->kv, store_changed_cb, waits));
+    TRY(state_store_listen(cfg->kv, store_changed_cb, waits));
     ASSERT(uv_timer_init(cfg->worker.loop, &waits->timer) == 0);
     waits->timer.data = waits;
     uv_unref((uv_handle_t *)&waits->timer);
     return OK;
 }
 
-void service_waits_stop(struct service_waits *waits) {
+void dispatch_waits_stop(struct dispatch_waits *waits) {
     if (uv_is_closing((uv_handle_t *)&waits->timer) == 0) {
         uv_close((uv_handle_t *)&waits->timer, NULL);
     }

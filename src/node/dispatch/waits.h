@@ -12,50 +12,50 @@
 #include "state/store.h"
 
 /* Runs fn(arg) on a worker's loop. Any thread. Returns false if the loop has stopped. */
-typedef bool (*service_post_fn)(void *ctx, uint32_t worker_idx, void (*fn)(void *arg), void *arg);
+typedef bool (*dispatch_post_fn)(void *ctx, uint32_t worker_idx, void (*fn)(void *arg), void *arg);
 
 /* A worker, as services see it. The loop is borrowed for the service's lifetime. */
-struct service_worker_cfg {
+struct dispatch_worker_cfg {
     uv_loop_t *loop;
-    service_post_fn post;
+    dispatch_post_fn post;
     void *post_ctx;
     uint32_t idx;
 };
 
-struct service_waits_cfg {
-    struct service_kv *kv; /* Borrowed until stop, and until the last call has ended. */
-    struct service_worker_cfg worker;
+struct dispatch_waits_cfg {
+    struct state_store *kv; /* Borrowed until stop, and until the last call has ended. */
+    struct dispatch_worker_cfg worker;
     uint32_t count_max;
     size_t bytes_max; /* Limit for the memory of all parked calls. */
 };
 
 /* A link of a circular list, so that an element can remove itself without knowing the list. */
-struct service_link {
-    struct service_link *prev;
-    struct service_link *next;
+struct dispatch_link {
+    struct dispatch_link *prev;
+    struct dispatch_link *next;
 };
 
 /* A parked call. It lives in the call's arena. */
-struct service_wait {
-    struct service_link link;    /* First. The list owns this and the next three fields. */
-    struct service_waits *waits; /* NULL while the call is not parked. */
+struct dispatch_wait {
+    struct dispatch_link link;    /* First. The list owns this and the next three fields. */
+    struct dispatch_waits *waits; /* NULL while the call is not parked. */
     bool is_due_now;
     size_t bytes;
     struct rpc_call *call;
     uint64_t until_ms; /* Monotonic: when the wait times out. */
     /* Returns true if the awaited event has happened. Runs on any thread under the store's lock, so
      * it must be O(1) and free of side effects. */
-    bool (*is_due)(const struct service_wait *wait, const struct store *store);
+    bool (*is_due)(const struct dispatch_wait *wait, const struct store *store);
     /* Continues the call. is_due is false if the wait timed out. */
-    void (*resume)(struct service_wait *wait, bool is_due);
+    void (*resume)(struct dispatch_wait *wait, bool is_due);
     /* The call has ended otherwise, and is not resumed. Its arena is still valid. May be NULL. */
-    void (*abandon)(struct service_wait *wait);
+    void (*abandon)(struct dispatch_wait *wait);
 };
 
 /* Embedded. */
-struct service_waits {
-    struct service_waits_cfg cfg;
-    struct service_link waiting; /* Changed only on the loop, and under the store's lock. */
+struct dispatch_waits {
+    struct dispatch_waits_cfg cfg;
+    struct dispatch_link waiting; /* Changed only on the loop, and under the store's lock. */
     atomic_uint count;
     size_t bytes; /* Memory of the parked calls, as of the time each was added. */
     uv_timer_t timer;
@@ -64,15 +64,15 @@ struct service_waits {
 };
 
 /* Copies cfg. Call it before the worker starts. QUOTA if the store has too many listeners. */
-RC service_waits_init(struct service_waits *waits, const struct service_waits_cfg *cfg);
+RC dispatch_waits_init(struct dispatch_waits *waits, const struct dispatch_waits_cfg *cfg);
 /* Closes the timer. Call it on the loop, or after the loop has stopped. */
-void service_waits_stop(struct service_waits *waits);
+void dispatch_waits_stop(struct dispatch_waits *waits);
 
 /* Returns true if the call can be parked within count_max and bytes_max. The call must already hold
  * the memory that it needs for parking. */
-bool service_waits_has_capacity(const struct service_waits *waits, const struct rpc_call *call);
+bool dispatch_waits_has_capacity(const struct dispatch_waits *waits, const struct rpc_call *call);
 /* Parks a call. The caller fills all fields of `wait` that the list does not own. The call is
  * resumed later, never from within this function, or is dropped if it ends in another way. */
-void service_waits_add(struct service_waits *waits, struct service_wait *wait);
+void dispatch_waits_add(struct dispatch_waits *waits, struct dispatch_wait *wait);
 /* Schedules a check of all parked calls. Any thread. */
-void service_waits_wake(struct service_waits *waits);
+void dispatch_waits_wake(struct dispatch_waits *waits);

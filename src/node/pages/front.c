@@ -44,7 +44,7 @@ struct state {
 /* ---- Members ---- */
 
 static bool has_secret(const struct http_front *front) {
-    static const uint8_t none[SERVICE_HASH_BYTES];
+    static const uint8_t none[STATE_HASH_BYTES];
     return !span_equal((struct span){ front->now->master_hash, sizeof(none) },
                        (struct span){ none, sizeof(none) });
 }
@@ -146,7 +146,7 @@ static void write_cell(struct page *page, const char *name, const char *text) {
 }
 
 static void write_self(struct page *page) {
-    const struct service_snapshot *now = page->front->now;
+    const struct state_snapshot *now = page->front->now;
     char wallet[WALLET_TEXT_BYTES];
     const char *name = now->url[0] == '\0' ? wallet_format(&now->wallet, wallet) : now->url;
     write_first_cells(page, name, NULL, "this node", state_of_self(page->front));
@@ -308,7 +308,7 @@ static void write_about(struct page *page, const char *name, const char *value) 
 /* A development node has no chain, and depends on neither custodians nor backups. */
 static void write_development(struct page *page) {
     const struct http_front *front = page->front;
-    const struct service_development *dev = &front->cfg->development;
+    const struct state_development *dev = &front->cfg->development;
     write_about(page, "Mode", "Development: a registry file, no chain and no enclave");
     write_about(page, "Master secret", dev->secret);
     write_about(page, "Stored data", dev->data);
@@ -340,7 +340,7 @@ static void write_signers(struct page *page) {
 
 static void write_node(struct page *page) {
     const struct http_front *front = page->front;
-    const struct service_snapshot *now = front->now;
+    const struct state_snapshot *now = front->now;
     char text[WALLET_TEXT_BYTES];
     char line[256];
     PRINT(page, "<h2>This node</h2>\n<dl class=\"about card\">\n");
@@ -429,7 +429,7 @@ static void write_start(struct page *page) {
 
 static void write_degraded(struct page *page) {
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
-        const struct service_degradation *d = &page->front->degraded->at[i];
+        const struct state_degradation *d = &page->front->degraded->at[i];
         if (d->applies) {
             PRINT(page,
                   "<div class=\"card note notice warn\"><p><strong>%s</strong> "

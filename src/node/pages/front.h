@@ -16,16 +16,16 @@
 
 /* The page's data. All pointers are borrowed during the call. */
 struct http_front {
-    const struct service_status_cfg *cfg;
-    struct service_signers signers;
-    const struct service_snapshot *now;
-    const struct service_degraded *degraded;
+    const struct state_status_cfg *cfg;
+    struct state_signers signers;
+    const struct state_snapshot *now;
+    const struct state_degraded *degraded;
     const struct recovery_view *recovery;
     const struct recovery_peers *peers;
     struct store_stats own_records; /* Of the cluster's own namespace. */
     uint64_t now_ms;                /* Monotonic. */
     uint64_t store_bytes_max;
-    struct service_last_backup last_backup;
+    struct backup_last last_backup;
     struct rotator_view rotation;
     const struct auth_instance *instances; /* The members, from the registry. */
     size_t instance_count;

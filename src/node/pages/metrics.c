@@ -14,9 +14,9 @@
 #include "pages/tee_key.h"
 #include "state/degraded.h"
 
-static void write_node(const struct http_node *node, const struct service_snapshot *now,
+static void write_node(const struct http_node *node, const struct state_snapshot *now,
                        struct http_text *body) {
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+    const struct state_status_cfg *cfg = state_status_cfg(node->status);
     http_metric_head(body, "build_info", "gauge", "The version, as a label.");
     http_text_printf(body, "nova_kms_build_info{version=\"%s\"} 1\n", cfg->version);
     const struct http_sample samples[] = {
@@ -41,14 +41,14 @@ static void write_node(const struct http_node *node, const struct service_snapsh
                      "Whether this readiness check keeps the node out of service.");
     for (unsigned gate = 0; gate < READINESS_CHECK_COUNT; gate++) {
         http_text_printf(body, "nova_kms_gate_closed{gate=\"%s\"} %d\n", readiness_check_name(gate),
-                         (int)service_readiness_is_closed(cfg->readiness, gate));
+                         (int)state_readiness_is_closed(cfg->readiness, gate));
     }
 }
 
 __attribute__((noinline)) static void write_degraded(const struct http_node *node,
                                                      struct http_text *body) {
-    struct service_degraded state;
-    service_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    struct state_degraded state;
+    state_degraded_read(node->shared, node->status, node->now_ms(), &state);
     http_metric_head(body, "degraded", "gauge",
                      "Whether the node serves, but is degraded for this cause.");
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
@@ -78,10 +78,10 @@ static void write_process(struct http_text *body) {
     }
 }
 
-static void write_store(const struct http_node *node, const struct service_snapshot *now,
+static void write_store(const struct http_node *node, const struct state_snapshot *now,
                         struct http_text *body) {
     const struct store_stats *store = &now->store;
-    const struct store_cfg *cfg = service_kv_cfg(service_status_cfg(node->status)->kv);
+    const struct store_cfg *cfg = state_store_cfg(state_status_cfg(node->status)->kv);
     const struct http_sample samples[] = {
         { "store_namespaces", "gauge", "Apps that have records.", store->namespace_count },
         { "store_keys", "gauge", "Keys that hold a value.", store->key_count },
@@ -225,7 +225,7 @@ static void write_server(const struct http_node *node, struct http_text *body) {
     free(net);
 }
 
-void http_write_metrics(struct http_node *node, const struct service_snapshot *now,
+void http_write_metrics(struct http_node *node, const struct state_snapshot *now,
                         struct http_text *body) {
     write_node(node, now, body);
     write_degraded(node, body);

@@ -6,5 +6,5 @@
 #include "pages/pages.h"
 
 /* Appends the whole page to body. Any thread. */
-void http_write_metrics(struct http_node *node, const struct service_snapshot *now,
+void http_write_metrics(struct http_node *node, const struct state_snapshot *now,
                         struct http_text *body);

@@ -30,7 +30,7 @@ static void append_json(struct http_text *body, json_t *json) {
     json_decref(json);
 }
 
-static unsigned write_health(const struct service_snapshot *now, struct http_text *body) {
+static unsigned write_health(const struct state_snapshot *now, struct http_text *body) {
     if (now->serving) {
         append_json(body, json_pack("{s:s}", "status", "healthy"));
         return 200;
@@ -39,14 +39,14 @@ static unsigned write_health(const struct service_snapshot *now, struct http_tex
     return 503;
 }
 
-static bool has_secret(const struct service_snapshot *now) {
-    static const uint8_t none[SERVICE_HASH_BYTES] = { 0 };
+static bool has_secret(const struct state_snapshot *now) {
+    static const uint8_t none[STATE_HASH_BYTES] = { 0 };
     return !span_equal((struct span){ now->master_hash, sizeof(none) },
                        (struct span){ none, sizeof(none) });
 }
 
 /* The platform's guide defines state, which says "generated" of every secret that no node supplied. */
-static json_t *secret_object(const struct service_snapshot *now) {
+static json_t *secret_object(const struct state_snapshot *now) {
     const struct keys_origin *origin = &now->origin;
     char giver[WALLET_TEXT_BYTES];
     const bool is_synced = !wallet_is_zero(&origin->giver);
@@ -56,11 +56,11 @@ static json_t *secret_object(const struct service_snapshot *now) {
                      "giver", is_synced ? wallet_format(&origin->giver, giver) : NULL);
 }
 
-static json_t *former_array(const struct service_kept *kept) {
+static json_t *former_array(const struct state_kept *kept) {
     json_t *array = json_array();
     for (size_t i = 0; i < kept->former_count; i++) {
-        char hash[2 + HEX_TEXT_BYTES(SERVICE_HASH_BYTES)] = "0x";
-        hex_encode((struct span){ kept->former[i], SERVICE_HASH_BYTES }, hash + 2);
+        char hash[2 + HEX_TEXT_BYTES(STATE_HASH_BYTES)] = "0x";
+        hex_encode((struct span){ kept->former[i], STATE_HASH_BYTES }, hash + 2);
         if (json_array_append_new(array, json_string(hash)) != 0) {
             json_decref(array);
             return NULL;
@@ -69,7 +69,7 @@ static json_t *former_array(const struct service_kept *kept) {
     return array;
 }
 
-static json_t *signers_object(const struct service_signers *signers) {
+static json_t *signers_object(const struct state_signers *signers) {
     json_t *object = json_object();
     for (unsigned generation = 0; generation <= GENERATION_MAX; generation++) {
         const struct wallet *signer = &signers->at[generation];
@@ -106,19 +106,19 @@ static json_t *signers_object(const struct service_signers *signers) {
  *   secret (docs/reference/named-keys.md#statements)
  * - statement_signers: the signer of each generation that the node uses, as `{"0": "0x...", "1": "0x..."}`
  * - writers: the id of the node's current incarnation, as a list of one */
-static json_t *node_object(const struct http_node *node, const struct service_snapshot *now) {
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+static json_t *node_object(const struct http_node *node, const struct state_snapshot *now) {
+    const struct state_status_cfg *cfg = state_status_cfg(node->status);
     char wallet[WALLET_TEXT_BYTES];
     char signer[WALLET_TEXT_BYTES];
-    struct service_signers signers = { 0 };
-    service_status_signers(node->status, &signers);
+    struct state_signers signers = { 0 };
+    state_status_signers(node->status, &signers);
     bool has_signer = !wallet_is_zero(&signers.at[0]);
     char writer[HEX_TEXT_BYTES(STORE_WRITER_BYTES)];
-    char hash[2 + HEX_TEXT_BYTES(SERVICE_HASH_BYTES)] = "0x";
+    char hash[2 + HEX_TEXT_BYTES(STATE_HASH_BYTES)] = "0x";
     char tee_pubkey[HEX_TEXT_BYTES(AUTH_TEE_PUBKEY_BYTES_MAX)];
     hex_encode((struct span){ now->tee_pubkey, now->tee_pubkey_len }, tee_pubkey);
     hex_encode((struct span){ now->writer, STORE_WRITER_BYTES }, writer);
-    hex_encode((struct span){ now->master_hash, SERVICE_HASH_BYTES }, hash + 2);
+    hex_encode((struct span){ now->master_hash, STATE_HASH_BYTES }, hash + 2);
     return json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:o,s:I,s:I,s:s,s:o,s:[s],s:s?,s:o}", "tee_wallet",
                      wallet_format(&now->wallet, wallet), "tee_pubkey", tee_pubkey, "node_url",
                      now->url, "is_operator", (int)now->is_operator, "service_available",
@@ -134,7 +134,7 @@ static json_t *node_object(const struct http_node *node, const struct service_sn
 /* Fields of data_store in /status:
  * - namespaces, total_keys, total_bytes, tombstones, conflicts: totals of the store, including the cluster's own
  *   records, and those of named keys and secrets */
-static json_t *data_store_object(const struct service_snapshot *now) {
+static json_t *data_store_object(const struct state_snapshot *now) {
     return json_pack(
         "{s:I,s:I,s:I,s:I,s:I}", "namespaces", (json_int_t)now->store.namespace_count, "total_keys",
         (json_int_t)now->store.key_count, "total_bytes", (json_int_t)now->store.bytes, "tombstones",
@@ -142,11 +142,11 @@ static json_t *data_store_object(const struct service_snapshot *now) {
 }
 
 __attribute__((noinline)) static json_t *degraded_array(const struct http_node *node) {
-    struct service_degraded state;
+    struct state_degraded state;
     json_t *array = json_array();
-    service_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    state_degraded_read(node->shared, node->status, node->now_ms(), &state);
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
-        const struct service_degradation *d = &state.at[i];
+        const struct state_degradation *d = &state.at[i];
         if (d->applies &&
             json_array_append_new(array, json_pack("{s:s,s:s,s:s,s:s}", "cause", d->cause, "detail",
                                                    d->detail, "fails", d->fails, "action",
@@ -166,9 +166,9 @@ __attribute__((noinline)) static json_t *degraded_array(const struct http_node *
  * - takeover: null, or the progress of a takeover (docs/operators/takeover.md#progress)
  * - approval: null unless approval is on
  * - attestation: null on a development node */
-static void write_status(const struct http_node *node, const struct service_snapshot *now,
+static void write_status(const struct http_node *node, const struct state_snapshot *now,
                          struct http_text *body) {
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+    const struct state_status_cfg *cfg = state_status_cfg(node->status);
     json_t *legacy = node->legacy_status == NULL ? json_null() : node->legacy_status(node->ctx);
     json_t *status =
         json_pack("{s:s,s:s,s:o,s:s,s:I,s:o,s:o,s:o,s:o,s:o}", "status",
@@ -222,8 +222,8 @@ static void handle_live(void *ctx, struct http_exchange *x) {
 static void handle_health(void *ctx, struct http_exchange *x) {
     const struct http_node *node = ctx;
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
-    struct service_snapshot now;
-    service_status_read(node->status, node->now_ms(), &now);
+    struct state_snapshot now;
+    state_status_read(node->status, node->now_ms(), &now);
     unsigned code = write_health(&now, &body);
     answer_page(x, code, JSON_TYPE, &body);
 }
@@ -233,8 +233,8 @@ static void handle_status(void *ctx, struct http_exchange *x) {
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
     uint64_t now_ms = node->now_ms();
     if (!http_recent_copy(&node->status_page, now_ms, &body)) {
-        struct service_snapshot now;
-        service_status_read(node->status, now_ms, &now);
+        struct state_snapshot now;
+        state_status_read(node->status, now_ms, &now);
         write_status(node, &now, &body);
         http_recent_keep(&node->status_page, &body);
     }
@@ -263,18 +263,18 @@ static bool read_cluster(const struct http_node *node, struct arena *arena,
                                                                sizeof(*instances.at)) };
     struct http_member *others = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*others));
     struct recovery_peers *peers = arena_take(arena, sizeof(*peers));
-    struct service_degraded *degraded = arena_take(arena, sizeof(*degraded));
+    struct state_degraded *degraded = arena_take(arena, sizeof(*degraded));
     if (instances.at == NULL || others == NULL || peers == NULL || degraded == NULL) {
         return false;
     }
-    service_degraded_read(node->shared, node->status, front->now_ms, degraded);
+    state_degraded_read(node->shared, node->status, front->now_ms, degraded);
     front->degraded = degraded;
     recovery_peers(node->recovery, peers);
     front->peers = peers;
-    service_status_signers(node->status, &front->signers);
-    store_app_stats(service_kv_lock(node->shared->kv), AUTH_APP_ID_CLUSTER, &front->own_records);
-    service_kv_unlock(node->shared->kv, false);
-    service_status_each_member(node->status, copy_instance, &instances);
+    state_status_signers(node->status, &front->signers);
+    store_app_stats(state_store_lock(node->shared->kv), AUTH_APP_ID_CLUSTER, &front->own_records);
+    state_store_unlock(node->shared->kv, false);
+    state_status_each_member(node->status, copy_instance, &instances);
     while (front->other_count < REPLICA_MEMBER_COUNT_MAX &&
            http_member_read(node, front->other_count, &others[front->other_count])) {
         front->other_count++;
@@ -293,9 +293,9 @@ static void handle_front(void *ctx, struct http_exchange *x) {
         return;
     }
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
-    struct service_snapshot now;
-    service_status_read(node->status, node->now_ms(), &now);
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+    struct state_snapshot now;
+    state_status_read(node->status, node->now_ms(), &now);
+    const struct state_status_cfg *cfg = state_status_cfg(node->status);
     char stop[HTTP_STOP_BYTES];
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
@@ -304,7 +304,7 @@ static void handle_front(void *ctx, struct http_exchange *x) {
                                 .attest_members = node->attest_members,
                                 .now = &now,
                                 .now_ms = node->now_ms(),
-                                .store_bytes_max = service_kv_cfg(cfg->kv)->total_bytes_max,
+                                .store_bytes_max = state_store_cfg(cfg->kv)->total_bytes_max,
                                 .last_backup = http_last_backup(node->shared, &now),
                                 .silent_count = http_silent_read(node, stop),
                                 .silent_stop = stop };
@@ -325,8 +325,8 @@ static void handle_front(void *ctx, struct http_exchange *x) {
 static void handle_metrics(void *ctx, struct http_exchange *x) {
     struct http_node *node = ctx;
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
-    struct service_snapshot now;
-    service_status_read(node->status, node->now_ms(), &now);
+    struct state_snapshot now;
+    state_status_read(node->status, node->now_ms(), &now);
     http_write_metrics(node, &now, &body);
     answer_page(x, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
 }

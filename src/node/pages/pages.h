@@ -29,8 +29,8 @@ struct http_secret_stats {
 
 /* The sources of the pages. All pointers are borrowed while pages are served. */
 struct http_node {
-    struct service_status *status;
-    const struct service_shared *shared;
+    struct state_status *status;
+    const struct state_shared *shared;
     const struct rpc_server *server;
     struct registry_service *registry;
     const struct feature_slot *features;

@@ -11,32 +11,32 @@
 #include "state/moment.h"
 
 bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {
-    const struct service_shared *shared = node->shared;
+    const struct state_shared *shared = node->shared;
     struct replica_now now;
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     bool is_there = replica_view(shared->replica, idx, &now, &out->view);
     if (is_there) {
         (void)snprintf(out->url, sizeof(out->url), "%s", out->view.url);
         (void)snprintf(out->error, sizeof(out->error), "%s", out->view.error);
     }
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_there;
 }
 
 /* Sets *why to the reason why QUORUM writes cannot succeed here; it is empty if they can. */
 static void read_quorum(const struct http_node *node, struct status *why) {
-    (void)service_kv_lock(node->shared->kv);
+    (void)state_store_lock(node->shared->kv);
     (void)replica_can_agree(node->shared->replica, why);
-    service_kv_unlock(node->shared->kv, false);
+    state_store_unlock(node->shared->kv, false);
 }
 
 /* Like read_quorum, but a voter whose last pull has failed is missing at once, as for state/degraded.h. */
 static void read_working_quorum(const struct http_node *node, struct status *why) {
     struct voters_health health;
     read_quorum(node, why);
-    (void)service_kv_lock(node->shared->kv);
+    (void)state_store_lock(node->shared->kv);
     replica_health(node->shared->replica, &health);
-    service_kv_unlock(node->shared->kv, false);
+    state_store_unlock(node->shared->kv, false);
     if (why->code == STATUS_OK && !health.can_write) {
         status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters are available",
                    health.working_count, health.count);
@@ -45,10 +45,10 @@ static void read_working_quorum(const struct http_node *node, struct status *why
 
 static void read_stats(const struct http_node *node, struct replica_stats *out, bool *in_service) {
     struct status why;
-    (void)service_kv_lock(node->shared->kv);
+    (void)state_store_lock(node->shared->kv);
     replica_stats(node->shared->replica, out);
     *in_service = replica_in_service(node->shared->replica, &why);
-    service_kv_unlock(node->shared->kv, false);
+    state_store_unlock(node->shared->kv, false);
 }
 
 /* ---- /status ---- */
@@ -90,8 +90,8 @@ uint64_t http_silent_read(const struct http_node *node, char stop[static HTTP_ST
     for (size_t i = 0; i < silent.at_count; i++) {
         len += (size_t)snprintf(ids + len, sizeof(ids) - len, " %" PRIu64, silent.at[i].id);
     }
-    (void)snprintf(stop, HTTP_STOP_BYTES, SERVICE_STOP_FORMAT, ids,
-                   wallet_format(&service_status_cfg(node->status)->app_registry, registry));
+    (void)snprintf(stop, HTTP_STOP_BYTES, STATE_STOP_FORMAT, ids,
+                   wallet_format(&state_status_cfg(node->status)->app_registry, registry));
     return silent.count;
 }
 
@@ -103,10 +103,10 @@ static json_t *silent_object(const struct http_node *node) {
 
 static enum replica_agreement read_agreement(const struct http_node *node,
                                              struct consensus_stats *stats) {
-    const struct store *store = service_kv_lock(node->shared->kv);
+    const struct store *store = state_store_lock(node->shared->kv);
     enum replica_agreement agreement = replica_agreement(node->shared->replica, store);
     consensus_stats(node->shared->consensus, stats);
-    service_kv_unlock(node->shared->kv, false);
+    state_store_unlock(node->shared->kv, false);
     return agreement;
 }
 
@@ -133,7 +133,7 @@ static json_t *conditional_object(const struct http_node *node) {
  * - durability_resets: durability resets since the start (docs/operators/runbooks/durability-reset.md)
  * - resets: how often the node dropped its data since the start
  * - members: one object for each other member */
-json_t *http_cluster_object(const struct http_node *node, const struct service_snapshot *now) {
+json_t *http_cluster_object(const struct http_node *node, const struct state_snapshot *now) {
     struct replica_stats stats;
     bool in_service = false;
     json_t *members = json_array();
@@ -147,7 +147,7 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
     struct status no_quorum;
     read_stats(node, &stats, &in_service);
     read_quorum(node, &no_quorum);
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+    const struct state_status_cfg *cfg = state_status_cfg(node->status);
     char registry[WALLET_TEXT_BYTES];
     return json_pack("{s:I,s:s,s:I,s:I,s:o,s:b,s:I,s:s,s:I,s:I,s:I,s:o,s:o}", "kms_app_id",
                      (json_int_t)cfg->kms_app_id, "registry_address",
@@ -248,7 +248,7 @@ static void write_lag(const struct http_node *node, struct http_text *body) {
                      lag_ms / 1000, lag_ms % 1000);
 }
 
-static void write_durability(const struct service_durability_stats *stats, struct http_text *body) {
+static void write_durability(const struct state_durability_stats *stats, struct http_text *body) {
     const struct http_sample failed = { "durability_timeouts_total", "counter",
                                         "Writes whose durability was not met in time.",
                                         atomic_load(&stats->failed_count) };
@@ -258,7 +258,7 @@ static void write_durability(const struct service_durability_stats *stats, struc
     http_write_histogram(body,
                          &(struct http_histogram){ .name = "durability_wait_seconds",
                                                    .label = "",
-                                                   .scale = &service_durability_scale },
+                                                   .scale = &state_durability_scale },
                          &stats->waits);
 }
 
@@ -268,7 +268,7 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
     bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
     struct status no_quorum = { 0 };
     read_working_quorum(node, &no_quorum);
-    service_kv_stats(node->shared->kv, &store);
+    state_store_stats(node->shared->kv, &store);
     const uint64_t *counts = stats.outcome_counts;
     WRITE_PAIRS(body, "conditional_operations_total",
                 "Conditional writes and linearizable reads, by outcome.",

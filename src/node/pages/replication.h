@@ -25,6 +25,6 @@ bool http_member_read(const struct http_node *node, size_t idx, struct http_memb
 uint64_t http_silent_read(const struct http_node *node, char stop[static HTTP_STOP_BYTES]);
 
 /* Returns "cluster" of /status, which the caller owns; NULL if out of memory. */
-json_t *http_cluster_object(const struct http_node *node, const struct service_snapshot *now);
+json_t *http_cluster_object(const struct http_node *node, const struct state_snapshot *now);
 /* Appends the metrics of replication, durability and the master secret to body. */
 void http_write_replication(const struct http_node *node, struct http_text *body);

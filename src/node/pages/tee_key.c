@@ -12,28 +12,28 @@
 #define NAME_BYTES 21
 
 /* A string, also in JSON: an app id can exceed what JSON readers keep exactly. */
-static const char *name_of(const struct service_unproven *app, char name[static NAME_BYTES]) {
+static const char *name_of(const struct state_unproven *app, char name[static NAME_BYTES]) {
     (void)snprintf(name, NAME_BYTES, "%" PRIu64, app->app_id);
     return app->app_id == 0 ? "other" : name;
 }
 
-static void write_series(const struct service_tee_key *tee_key, const char *metric, bool is_total,
+static void write_series(const struct state_tee_key *tee_key, const char *metric, bool is_total,
                          struct http_text *body) {
     for (size_t i = 0; i < tee_key->app_count; i++) {
-        const struct service_unproven *app = &tee_key->apps[i];
+        const struct state_unproven *app = &tee_key->apps[i];
         char name[NAME_BYTES];
         http_text_printf(body, "nova_kms_%s{app_id=\"%s\"} %" PRIu64 "\n", metric,
                          name_of(app, name), is_total ? app->total_count : app->open_count);
     }
 }
 
-void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body) {
+void http_write_tee_key(const struct state_tee_key *tee_key, struct http_text *body) {
     const struct http_sample required = { "tee_key_required", "gauge", "NODE_REQUIRE_TEE_KEY.",
                                           tee_key->is_required };
     const struct http_sample unknown = {
         "runtime_scheme_unknown", "gauge",
         "1 if the node does not know its runtime's encryption scheme.",
-        tee_key->scheme == SERVICE_SCHEME_UNKNOWN
+        tee_key->scheme == STATE_SCHEME_UNKNOWN
     };
     http_write_samples(body, &required, 1);
     http_write_samples(body, &unknown, 1);
@@ -50,13 +50,13 @@ void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text 
  * - runtime_scheme: the runtime's encryption scheme (docs/operators/runbooks/runtime-scheme.md)
  * - unproven: the applications that did not prove their enclave key: `app_id` (a string), and `open` and `total`
  *   connections (docs/operators/upgrade.md#require-the-enclave-key) */
-json_t *http_tee_key_object(const struct service_tee_key *tee_key) {
-    static const char *const schemes[] = { [SERVICE_SCHEME_UNCHECKED] = "unchecked",
-                                           [SERVICE_SCHEME_KNOWN] = "known",
-                                           [SERVICE_SCHEME_UNKNOWN] = "unknown" };
+json_t *http_tee_key_object(const struct state_tee_key *tee_key) {
+    static const char *const schemes[] = { [STATE_SCHEME_UNCHECKED] = "unchecked",
+                                           [STATE_SCHEME_KNOWN] = "known",
+                                           [STATE_SCHEME_UNKNOWN] = "unknown" };
     json_t *apps = json_array();
     for (size_t i = 0; i < tee_key->app_count; i++) {
-        const struct service_unproven *app = &tee_key->apps[i];
+        const struct state_unproven *app = &tee_key->apps[i];
         char name[NAME_BYTES];
         json_t *row = json_pack("{s:s,s:I,s:I}", "app_id", name_of(app, name), "open",
                                 (json_int_t)app->open_count, "total", (json_int_t)app->total_count);
@@ -69,8 +69,8 @@ json_t *http_tee_key_object(const struct service_tee_key *tee_key) {
                      "runtime_scheme", schemes[tee_key->scheme]);
 }
 
-void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct http_text *body) {
-    if (tee_key->scheme == SERVICE_SCHEME_UNKNOWN) {
+void http_write_tee_key_notice(const struct state_tee_key *tee_key, struct http_text *body) {
+    if (tee_key->scheme == STATE_SCHEME_UNKNOWN) {
         http_text_printf(
             body,
             "<h2>Unknown encryption scheme</h2>\n<div class=\"card note\"><p>This node does not "
@@ -88,7 +88,7 @@ void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct htt
         tee_key->is_required ? "Their calls were refused."
                              : "<code>NODE_REQUIRE_TEE_KEY=true</code> would refuse their calls.");
     for (size_t i = 0; i < tee_key->app_count; i++) {
-        const struct service_unproven *app = &tee_key->apps[i];
+        const struct state_unproven *app = &tee_key->apps[i];
         char name[NAME_BYTES];
         http_text_printf(body, "app %s: %" PRIu64 " open, %" PRIu64 " in total\n",
                          name_of(app, name), app->open_count, app->total_count);

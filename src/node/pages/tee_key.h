@@ -10,8 +10,8 @@
 #include "state/status.h"
 
 /* Appends the metrics to body. */
-void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body);
+void http_write_tee_key(const struct state_tee_key *tee_key, struct http_text *body);
 /* Returns "tee_key" of /status, which the caller owns; NULL when memory is out. */
-json_t *http_tee_key_object(const struct service_tee_key *tee_key);
+json_t *http_tee_key_object(const struct state_tee_key *tee_key);
 /* Appends sections of the status page to body: for an unknown scheme, and for unproven keys. */
-void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct http_text *body);
+void http_write_tee_key_notice(const struct state_tee_key *tee_key, struct http_text *body);

@@ -17,10 +17,10 @@ struct driver_cfg {
     const struct cluster_questions *peers;
     struct registry_service *registry;
     struct keys_ring *keys;
-    struct service_status *status;
-    struct service_owner *owner; /* Receives KMSRegistry's owner, if there is a recovery. */
-    struct recovery *recovery;   /* NULL: no recovery from custodians' shares. */
-    struct rotator *rotator;     /* NULL: the master secret is never rotated. */
+    struct state_status *status;
+    struct state_owner *owner; /* Receives KMSRegistry's owner, if there is a recovery. */
+    struct recovery *recovery; /* NULL: no recovery from custodians' shares. */
+    struct rotator *rotator;   /* NULL: the master secret is never rotated. */
     uint32_t poll_ms; /* These four are as in struct bootstrap_cfg; 0 selects the default. */
     uint32_t retry_min_ms;
     uint32_t retry_max_ms;

@@ -124,8 +124,8 @@ static void check_scheme(struct tasks *tasks, const struct envelope_public *odyn
     }
     if (rc.err == E_OK || is_unknown) {
         tasks->scheme_attempt_count = SCHEME_ATTEMPT_COUNT_MAX;
-        service_status_set_scheme(tasks->cfg.status,
-                                  is_unknown ? SERVICE_SCHEME_UNKNOWN : SERVICE_SCHEME_KNOWN);
+        state_status_set_scheme(tasks->cfg.status,
+                                is_unknown ? STATE_SCHEME_UNKNOWN : STATE_SCHEME_KNOWN);
     }
 }
 
@@ -281,11 +281,11 @@ static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
 /* The owner is read ahead of need, so that an unauthenticated client cannot make the node read it. */
 static void read_owner(struct tasks *tasks) {
     struct recovery *recovery = tasks->cfg.recovery;
-    struct service_owner_read owner = { .registry = tasks->cfg.registry,
-                                        .until_ms = clock_mono_ms() + SERVICE_OWNER_TRUST_MS };
+    struct state_owner_read owner = { .registry = tasks->cfg.registry,
+                                      .until_ms = clock_mono_ms() + STATE_OWNER_TRUST_MS };
     struct status why;
     if (recovery == NULL ||
-        !(service_owner_is_due(tasks->cfg.owner) || recovery_expects_signature(recovery))) {
+        !(state_owner_is_due(tasks->cfg.owner) || recovery_expects_signature(recovery))) {
         return;
     }
     struct rc rc = chain_read_owner(tasks->chain, &owner.signer.wallet, &why);
@@ -296,7 +296,7 @@ static void read_owner(struct tasks *tasks) {
         return;
     }
     owner.signer.may_be_contract = chain_may_be_contract(tasks->chain, &owner.signer.wallet);
-    service_owner_set(tasks->cfg.owner, &owner);
+    state_owner_set(tasks->cfg.owner, &owner);
 }
 
 static RC do_hash(struct tasks *tasks, struct bootstrap_hashes *out) {

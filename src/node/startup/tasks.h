@@ -20,10 +20,10 @@ struct tasks_cfg {
     const struct cluster_questions *peers;
     struct registry_service *registry; /* Supplies the other members. */
     struct keys_ring *keys;            /* Receives the secrets that this node generates. */
-    struct service_owner *owner;       /* Receives KMSRegistry's owner, if there is a recovery. */
+    struct state_owner *owner;         /* Receives KMSRegistry's owner, if there is a recovery. */
     struct recovery *recovery;         /* This and the next are as in struct driver_cfg. */
     struct rotator *rotator;
-    struct service_status *status; /* Receives the result of checking Odyn's scheme. */
+    struct state_status *status; /* Receives the result of checking Odyn's scheme. */
     uint64_t tx_stuck_ms;
 };
 

@@ -27,21 +27,21 @@ static struct audit_gap gap_until(enum audit_cause cause, uint64_t unix_ms) {
     return (struct audit_gap){ .cause = cause, .lane = AUDIT_LANE_ALL, .to_unix_ms = unix_ms };
 }
 
-static RC read_gap(const struct service_own *own, struct span key, struct audit_gap *out) {
+static RC read_gap(const struct state_own *own, struct span key, struct audit_gap *out) {
     AUTO(xaes_key_close) struct xaes_key data_key = { 0 };
     AUTO(arena_close) struct arena arena = { 0 };
-    const struct service_seal seal = { &data_key, STORE_AUDIT_ID, key };
+    const struct state_seal seal = { &data_key, STORE_AUDIT_ID, key };
     struct span value = SPAN_EMPTY;
     arena_init(&arena, ARENA_BYTES);
-    TRY(service_own_key(own->shared->keys, own->secret_hash, STORE_AUDIT_ID, &data_key));
-    TRY(service_own_read(own->shared->kv, &seal, own->now_unix_ms, &arena, &value));
+    TRY(state_own_key(own->shared->keys, own->secret_hash, STORE_AUDIT_ID, &data_key));
+    TRY(state_own_read(own->shared->kv, &seal, own->now_unix_ms, &arena, &value));
     struct reader r = { value.ptr, value.len };
     return audit_gap_read(&r, out);
 }
 
 /* ---- Recording ---- */
 
-RC audit_gaps_note(const struct service_own *own, struct audit_gap gap, uint64_t id,
+RC audit_gaps_note(const struct state_own *own, struct audit_gap gap, uint64_t id,
                    uint64_t ttl_ms) {
     uint8_t key_bytes[KEY_BYTES];
     uint8_t value_bytes[AUDIT_SIGNER_BYTES];
@@ -56,30 +56,30 @@ RC audit_gaps_note(const struct service_own *own, struct audit_gap gap, uint64_t
         known.from_unix_ms > gap.from_unix_ms ? known.from_unix_ms : gap.from_unix_ms;
     gap.to_unix_ms = known.to_unix_ms > gap.to_unix_ms ? known.to_unix_ms : gap.to_unix_ms;
     TRY(audit_gap_write(&value, &gap));
-    const struct service_own_write write = { writer_span(&key), writer_span(&value), ttl_ms };
-    return service_own_write_in(own, STORE_AUDIT_ID, &write, &stamp);
+    const struct state_own_write write = { writer_span(&key), writer_span(&value), ttl_ms };
+    return state_own_write_in(own, STORE_AUDIT_ID, &write, &stamp);
 }
 
-RC audit_gaps_note_loss(const struct service_own *own,
-                        const uint8_t hold[static REPLICA_HOLD_BYTES], uint64_t backup_unix_ms) {
+RC audit_gaps_note_loss(const struct state_own *own, const uint8_t hold[static REPLICA_HOLD_BYTES],
+                        uint64_t backup_unix_ms) {
     struct audit_gap gap = gap_until(AUDIT_GAP_DATA_LOST, 0);
     struct reader random = { hold + (REPLICA_HOLD_BYTES - 8), 8 };
     uint64_t id = 0;
     TRY(read_u64(&random, &id));
     /* The new history replaces the only trace of a loss under 0.2.0. */
-    TRY(service_history_undated_loss(own, &gap.to_unix_ms));
+    TRY(state_history_undated_loss(own, &gap.to_unix_ms));
     TRY(gap.to_unix_ms == 0 ? OK : audit_gaps_note(own, gap, 0, AUDIT_CHANGES_TTL_MS));
     gap.from_unix_ms = backup_unix_ms > UNWRITTEN_MS ? backup_unix_ms - UNWRITTEN_MS : 0;
     gap.to_unix_ms = own->now_unix_ms;
     return audit_gaps_note(own, gap, id, AUDIT_CHANGES_TTL_MS);
 }
 
-RC audit_gaps_note_majority(const struct service_own *own, uint64_t loss_number) {
+RC audit_gaps_note_majority(const struct state_own *own, uint64_t loss_number) {
     const struct audit_gap gap = gap_until(AUDIT_GAP_MAJORITY_LOST, own->now_unix_ms);
     uint8_t bytes[KEY_BYTES];
     struct writer key = { bytes, 0, sizeof(bytes) };
     TRY(write_key(&key, &gap, loss_number));
-    return service_kv_holds(own->shared->kv, STORE_AUDIT_ID, writer_span(&key), own->now_unix_ms)
+    return state_store_holds(own->shared->kv, STORE_AUDIT_ID, writer_span(&key), own->now_unix_ms)
                ? OK
                : audit_gaps_note(own, gap, loss_number, 0);
 }
@@ -87,26 +87,26 @@ RC audit_gaps_note_majority(const struct service_own *own, uint64_t loss_number)
 /* ---- Listing ---- */
 
 /* Skips a gap whose events would all have expired. */
-static RC add(const struct service_own *own, struct audit_gap gap, struct writer *out) {
+static RC add(const struct state_own *own, struct audit_gap gap, struct writer *out) {
     return gap.to_unix_ms + AUDIT_CHANGES_TTL_MS < own->now_unix_ms ? OK
                                                                     : audit_gap_write(out, &gap);
 }
 
 /* Scope 0 is all scopes. A gap that cannot be listed or read counts as an unknown gap. */
-static RC list_scope(const struct service_own *own, uint64_t scope, struct writer *out) {
+static RC list_scope(const struct state_own *own, uint64_t scope, struct writer *out) {
     const struct audit_gap unknown = gap_until(AUDIT_GAP_UNKNOWN, own->now_unix_ms);
     AUTO(arena_close) struct arena arena = { 0 };
     uint8_t bytes[KEY_BYTES];
     struct writer prefix = { bytes, 0, sizeof(bytes) };
-    struct service_kv_page page;
+    struct state_store_page page;
     TRY(write_u64(&prefix, UINT64_MAX));
     TRY(scope == 0 ? OK : write_u64(&prefix, scope));
-    const struct service_kv_range range = { .app_id = STORE_AUDIT_ID,
-                                            .prefix = writer_span(&prefix),
-                                            .now_unix_ms = own->now_unix_ms,
-                                            .limit = LISTED_COUNT_MAX };
+    const struct state_store_range range = { .app_id = STORE_AUDIT_ID,
+                                             .prefix = writer_span(&prefix),
+                                             .now_unix_ms = own->now_unix_ms,
+                                             .limit = LISTED_COUNT_MAX };
     arena_init(&arena, ARENA_BYTES);
-    TRY(service_kv_list(own->shared->kv, &range, &arena, &page));
+    TRY(state_store_list(own->shared->kv, &range, &arena, &page));
     for (size_t i = 0; i < page.count; i++) {
         const struct span key = { page.entries[i].key, page.entries[i].key_len };
         struct audit_gap gap = { 0 };
@@ -116,25 +116,25 @@ static RC list_scope(const struct service_own *own, uint64_t scope, struct write
     return page.more ? add(own, unknown, out) : OK;
 }
 
-static enum audit_cause present_cause(const struct service_shared *shared) {
+static enum audit_cause present_cause(const struct state_shared *shared) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     struct status why;
     struct voters_health health;
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     const bool is_held = replica_is_held(shared->replica, hold);
     replica_health(shared->replica, &health);
     const bool has_majority = health.can_read && replica_can_agree(shared->replica, &why);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (is_held) {
         return AUDIT_GAP_DATA_LOST;
     }
     return has_majority ? AUDIT_GAP_NONE : AUDIT_GAP_ISOLATED;
 }
 
-RC audit_gaps_list(const struct service_own *own, uint64_t app_id, struct writer *out) {
+RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *out) {
     uint64_t lost_unix_ms = 0;
     TRY(add(own, gap_until(present_cause(own->shared), own->now_unix_ms), out));
-    TRY(service_history_undated_loss(own, &lost_unix_ms));
+    TRY(state_history_undated_loss(own, &lost_unix_ms));
     TRY(lost_unix_ms == 0 ? OK : add(own, gap_until(AUDIT_GAP_DATA_LOST, lost_unix_ms), out));
     TRY(list_scope(own, app_id, out));
     return app_id == 0 ? OK : list_scope(own, SCOPE_ALL, out);

@@ -17,15 +17,14 @@
 
 /* Records a gap. `id` tells apart gaps with the same application, lane and cause. If the gap is recorded
  * already, each of its times becomes the later of the two. A ttl_ms of 0 keeps the record. Returns the errors of
- * service_own_write. */
-RC audit_gaps_note(const struct service_own *own, struct audit_gap gap, uint64_t id,
-                   uint64_t ttl_ms);
+ * state_own_write. */
+RC audit_gaps_note(const struct state_own *own, struct audit_gap gap, uint64_t id, uint64_t ttl_ms);
 /* Records the loss of data that began the wait for a restore with the id `hold`. The cluster has restored a
  * complete backup that began at backup_unix_ms, or with 0 none. The newest backup counts. Same errors. */
-RC audit_gaps_note_loss(const struct service_own *own,
-                        const uint8_t hold[static REPLICA_HOLD_BYTES], uint64_t backup_unix_ms);
+RC audit_gaps_note_loss(const struct state_own *own, const uint8_t hold[static REPLICA_HOLD_BYTES],
+                        uint64_t backup_unix_ms);
 /* Records, once for each replica_loss_number, that a lost majority was replaced. Same errors. */
-RC audit_gaps_note_majority(const struct service_own *own, uint64_t loss_number);
+RC audit_gaps_note_majority(const struct state_own *own, uint64_t loss_number);
 /* Appends the gaps that concern an application, or with 0 all gaps, as audit_gap_write does. Includes those
  * that follow from this node's state. TOO_BIG, NOMEM. */
-RC audit_gaps_list(const struct service_own *own, uint64_t app_id, struct writer *out);
+RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *out);

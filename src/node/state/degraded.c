@@ -10,16 +10,16 @@
 #define SAY(field, ...) (void)snprintf(field, sizeof(field), __VA_ARGS__)
 #define RUNBOOKS "docs/operators/runbooks/"
 
-static void check_majority(const struct service_shared *shared, const struct wallet *registry,
-                           struct service_degradation *out) {
+static void check_majority(const struct state_shared *shared, const struct wallet *registry,
+                           struct state_degradation *out) {
     struct voters_health health;
     uint8_t hold[REPLICA_HOLD_BYTES];
     char address[WALLET_TEXT_BYTES];
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     replica_health(shared->replica, &health);
     /* The end of a restore or takeover founds a voter set, so the earlier voters are not missed. */
     const bool is_held = replica_is_held(shared->replica, hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (is_held || (health.can_write && health.can_read)) {
         return;
     }
@@ -44,15 +44,15 @@ static void check_majority(const struct service_shared *shared, const struct wal
         "Restart no node. Run novakmsctl recovery status: if the others serve, only this node is "
         "cut off. New nodes alone do not help; see " RUNBOOKS "quorum-lost.md. If the platform "
         "confirms that these instances have exited, stop them on chain, which is "
-        "final: " SERVICE_STOP_FORMAT,
+        "final: " STATE_STOP_FORMAT,
         health.lifeless, wallet_format(registry, address));
 }
 
-static void check_restore(const struct service_shared *shared, struct service_degradation *out) {
+static void check_restore(const struct state_shared *shared, struct state_degradation *out) {
     uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     out->applies = replica_is_held(shared->replica, hold) && !replica_hold_is_takeover(hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (out->applies) {
         SAY(out->detail, "The node has the master secret, but not the data.");
         SAY(out->fails,
@@ -61,10 +61,10 @@ static void check_restore(const struct service_shared *shared, struct service_de
     }
 }
 
-static void check_chain(struct service_status *status, uint64_t now_ms,
-                        struct service_degradation *out) {
-    struct service_chain_view view;
-    service_status_chain(status, &view);
+static void check_chain(struct state_status *status, uint64_t now_ms,
+                        struct state_degradation *out) {
+    struct state_chain_view view;
+    state_status_chain(status, &view);
     if (view.stale_at_ms == 0 || now_ms < view.stale_at_ms) {
         return;
     }
@@ -85,17 +85,17 @@ static void check_chain(struct service_status *status, uint64_t now_ms,
         "See " RUNBOOKS "slow-light-client.md.");
 }
 
-void service_degraded_read(const struct service_shared *shared, struct service_status *status,
-                           uint64_t now_ms, struct service_degraded *out) {
-    const struct service_status_cfg *cfg = service_status_cfg(status);
-    struct service_degradation *majority = &out->at[DEGRADED_MAJORITY_LOST];
-    struct service_degradation *chain = &out->at[DEGRADED_CHAIN_STALE];
-    struct service_degradation *restore = &out->at[DEGRADED_AWAITING_RESTORE];
+void state_degraded_read(const struct state_shared *shared, struct state_status *status,
+                         uint64_t now_ms, struct state_degraded *out) {
+    const struct state_status_cfg *cfg = state_status_cfg(status);
+    struct state_degradation *majority = &out->at[DEGRADED_MAJORITY_LOST];
+    struct state_degradation *chain = &out->at[DEGRADED_CHAIN_STALE];
+    struct state_degradation *restore = &out->at[DEGRADED_AWAITING_RESTORE];
     struct status why;
-    *restore = (struct service_degradation){ .cause = "awaiting_restore" };
-    *majority = (struct service_degradation){ .cause = "majority_lost" };
-    *chain = (struct service_degradation){ .cause = "chain_stale" };
-    if (service_readiness_reason(cfg->readiness, &why)) {
+    *restore = (struct state_degradation){ .cause = "awaiting_restore" };
+    *majority = (struct state_degradation){ .cause = "majority_lost" };
+    *chain = (struct state_degradation){ .cause = "chain_stale" };
+    if (state_readiness_reason(cfg->readiness, &why)) {
         check_majority(shared, &cfg->app_registry, majority);
         check_chain(status, now_ms, chain);
         check_restore(shared, restore);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node is degraded if it serves, but some calls fail or are about to. The page, /status, GetStatus, the
- * metrics and the log all report what service_degraded_read decides. /health does not, because a load balancer
+ * metrics and the log all report what state_degraded_read decides. /health does not, because a load balancer
  * must keep sending the calls that still work. Any thread. */
 #pragma once
 
@@ -15,7 +15,7 @@ enum degraded_cause {
 };
 
 /* The fields of Degradation in node.proto, in printable ASCII. Only `cause` is set unless it applies. */
-struct service_degradation {
+struct state_degradation {
     bool applies;
     char cause[24];
     char detail[STATUS_TEXT_BYTES + 64];
@@ -23,16 +23,16 @@ struct service_degradation {
     char action[896];
 };
 
-struct service_degraded {
+struct state_degraded {
     bool is_any;
-    struct service_degradation at[DEGRADED_CAUSE_COUNT];
+    struct state_degradation at[DEGRADED_CAUSE_COUNT];
 };
 
 /* Fills *out. now_ms is monotonic. The caller must not hold the store's lock. */
-void service_degraded_read(const struct service_shared *shared, struct service_status *status,
-                           uint64_t now_ms, struct service_degraded *out);
+void state_degraded_read(const struct state_shared *shared, struct state_status *status,
+                         uint64_t now_ms, struct state_degraded *out);
 
 /* The shell command that stops instances on chain. Its arguments are the ids, each after a space, and the
  * registry's address. */
-#define SERVICE_STOP_FORMAT \
+#define STATE_STOP_FORMAT \
     "for id in%s; do cast send %s 'updateInstanceStatus(uint256,uint8)' $id 1; done"

@@ -2,14 +2,14 @@
 /* Checks whether a write has met its durability level, and records the waits (durability.h). */
 #include "state/durability.h"
 
-const struct histogram_scale service_durability_scale = {
+const struct histogram_scale state_durability_scale = {
     .units_per_second = 1000,
     .bound_count = 9,
     .bounds = { 1, 3, 10, 30, 100, 300, 1000, 3000, 10000 },
 };
 
-bool service_is_durable(const struct replica *replica, const struct store *store,
-                        const struct service_written *written, uint32_t *ack_count) {
+bool state_is_durable(const struct replica *replica, const struct store *store,
+                      const struct state_written *written, uint32_t *ack_count) {
     *ack_count = replica_acks(replica, &written->stamp);
     if (written->durability != NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL &&
         !store_covers(store, &written->stamp)) {
@@ -27,10 +27,9 @@ bool service_is_durable(const struct replica *replica, const struct store *store
     return true;
 }
 
-void service_durability_count(struct service_durability_stats *stats, uint64_t waited_ms,
-                              bool is_met) {
+void state_durability_count(struct state_durability_stats *stats, uint64_t waited_ms, bool is_met) {
     if (is_met) {
-        histogram_add_shared(&stats->waits, &service_durability_scale, waited_ms);
+        histogram_add_shared(&stats->waits, &state_durability_scale, waited_ms);
     } else {
         atomic_fetch_add_explicit(&stats->failed_count, 1, memory_order_relaxed);
     }

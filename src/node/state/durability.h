@@ -11,7 +11,7 @@
 #include "state/store.h"
 
 /* What a call has written on this node. */
-struct service_written {
+struct state_written {
     uint32_t count;           /* Writes made; 0: nothing yet. */
     struct store_stamp stamp; /* The greatest. A node that covers it has all of the writes. */
     bool existed;
@@ -26,10 +26,10 @@ struct service_written {
 };
 
 /* How long writes waited for acknowledgements. */
-extern const struct histogram_scale service_durability_scale;
+extern const struct histogram_scale state_durability_scale;
 
 /* Counters for /metrics. Embedded; starts as zero. */
-struct service_durability_stats {
+struct state_durability_stats {
     struct histogram waits;             /* Waits that succeeded. */
     atomic_uint_least64_t failed_count; /* Waits that reached the call's deadline. */
 };
@@ -37,8 +37,7 @@ struct service_durability_stats {
 /* Returns true if enough members have acknowledged the write, and this node, which also counts,
  * still has it. Sets *ack_count to the number of acknowledgements. The caller holds the store's
  * lock. */
-bool service_is_durable(const struct replica *replica, const struct store *store,
-                        const struct service_written *written, uint32_t *ack_count);
+bool state_is_durable(const struct replica *replica, const struct store *store,
+                      const struct state_written *written, uint32_t *ack_count);
 /* Counts the end of a wait. */
-void service_durability_count(struct service_durability_stats *stats, uint64_t waited_ms,
-                              bool is_met);
+void state_durability_count(struct state_durability_stats *stats, uint64_t waited_ms, bool is_met);

@@ -15,16 +15,16 @@
 #define LOSS_VALUE "dated" /* 0.2.0 wrote one byte. */
 #define ARENA_BYTES_MAX 16384
 
-RC service_history_read(const struct service_own *own, uint8_t out[static BACKUP_HISTORY_BYTES]) {
-    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .prefix = SPAN_LIT(HISTORY_PREFIX),
-                                            .now_unix_ms = own->now_unix_ms,
-                                            .limit = 1 };
-    struct service_kv_page page;
+RC state_history_read(const struct state_own *own, uint8_t out[static BACKUP_HISTORY_BYTES]) {
+    const struct state_store_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                             .prefix = SPAN_LIT(HISTORY_PREFIX),
+                                             .now_unix_ms = own->now_unix_ms,
+                                             .limit = 1 };
+    struct state_store_page page;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, ARENA_BYTES_MAX);
     memset(out, 0, BACKUP_HISTORY_BYTES);
-    TRY(service_kv_list(own->shared->kv, &range, &arena, &page));
+    TRY(state_store_list(own->shared->kv, &range, &arena, &page));
     if (page.count == 1 && page.entries[0].key_len == HISTORY_KEY_BYTES) {
         memcpy(out, page.entries[0].key + sizeof(HISTORY_PREFIX) - 1, BACKUP_HISTORY_BYTES);
     }
@@ -32,7 +32,7 @@ RC service_history_read(const struct service_own *own, uint8_t out[static BACKUP
 }
 
 /* The new id precedes the current one even if the clock has gone back. */
-static RC begin_history(const struct service_own *own, const uint8_t *current, struct span random) {
+static RC begin_history(const struct state_own *own, const uint8_t *current, struct span random) {
     uint8_t key[HISTORY_KEY_BYTES];
     struct writer w = { key, 0, sizeof(key) };
     uint64_t order = UINT64_MAX - own->now_unix_ms;
@@ -44,27 +44,27 @@ static RC begin_history(const struct service_own *own, const uint8_t *current, s
     TRY(write_span(&w, SPAN_LIT(HISTORY_PREFIX)));
     TRY(write_u64(&w, order));
     TRY(write_span(&w, random));
-    return service_own_put(own, writer_span(&w), SPAN_LIT("1"));
+    return state_own_put(own, writer_span(&w), SPAN_LIT("1"));
 }
 
-RC service_history_ensure(const struct service_own *own, uint8_t out[static BACKUP_HISTORY_BYTES]) {
+RC state_history_ensure(const struct state_own *own, uint8_t out[static BACKUP_HISTORY_BYTES]) {
     uint8_t random[HISTORY_RANDOM_BYTES];
-    TRY(service_history_read(own, out));
+    TRY(state_history_read(own, out));
     if (backup_history_is_known(out)) {
         return OK;
     }
     TRY(random_bytes(random, sizeof(random)));
     TRY(begin_history(own, out, (struct span){ random, sizeof(random) }));
-    return service_history_read(own, out);
+    return state_history_read(own, out);
 }
 
-RC service_history_renew(const struct service_own *own) {
+RC state_history_renew(const struct state_own *own) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     uint8_t current[BACKUP_HISTORY_BYTES];
-    (void)service_kv_lock(own->shared->kv);
+    (void)state_store_lock(own->shared->kv);
     bool is_held = replica_is_held(own->shared->replica, hold);
-    service_kv_unlock(own->shared->kv, false);
-    TRY(service_history_read(own, current));
+    state_store_unlock(own->shared->kv, false);
+    TRY(state_history_read(own, current));
     /* The random bytes come from the hold's id, so a retry finds its own record. */
     const struct span random = { hold + sizeof(hold) - HISTORY_RANDOM_BYTES, HISTORY_RANDOM_BYTES };
     if (!is_held || span_equal(random, (struct span){ current + 8, HISTORY_RANDOM_BYTES })) {
@@ -72,28 +72,28 @@ RC service_history_renew(const struct service_own *own) {
     }
     if (!replica_hold_is_takeover(hold)) { /* Before the history, which ends the retries. */
         TRY(audit_gaps_note_loss(own, hold, 0));
-        TRY(service_own_put(own, SPAN_LIT(LOSS_KEY), SPAN_LIT(LOSS_VALUE)));
+        TRY(state_own_put(own, SPAN_LIT(LOSS_KEY), SPAN_LIT(LOSS_VALUE)));
     }
     return begin_history(own, current, random);
 }
 
-bool service_history_has_loss(const struct service_shared *shared, uint64_t now_unix_ms) {
-    return service_kv_holds(shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(LOSS_KEY), now_unix_ms);
+bool state_history_has_loss(const struct state_shared *shared, uint64_t now_unix_ms) {
+    return state_store_holds(shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(LOSS_KEY), now_unix_ms);
 }
 
-RC service_history_undated_loss(const struct service_own *own, uint64_t *unix_ms) {
-    const struct service_kv_query query = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .key = SPAN_LIT(LOSS_KEY),
-                                            .now_unix_ms = own->now_unix_ms,
-                                            .ciphertext_bytes_max = SERVICE_SEAL_BYTES + 1 };
-    struct service_kv_value value;
+RC state_history_undated_loss(const struct state_own *own, uint64_t *unix_ms) {
+    const struct state_store_query query = { .app_id = AUTH_APP_ID_CLUSTER,
+                                             .key = SPAN_LIT(LOSS_KEY),
+                                             .now_unix_ms = own->now_unix_ms,
+                                             .ciphertext_bytes_max = STATE_SEAL_BYTES + 1 };
+    struct state_store_value value;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, ARENA_BYTES_MAX);
-    const struct rc rc = service_kv_get(own->shared->kv, &query, &arena, &value);
+    const struct rc rc = state_store_get(own->shared->kv, &query, &arena, &value);
     *unix_ms = rc.err == E_OK ? store_stamp_unix_ms(&value.stamp) : 0;
     return rc.err == E_NOMEM ? rc : OK;
 }
 
-uint64_t service_history_loss_unix_ms(const struct service_own *own) {
-    return service_own_written_unix_ms(own, SPAN_LIT(LOSS_KEY));
+uint64_t state_history_loss_unix_ms(const struct state_own *own) {
+    return state_own_written_unix_ms(own, SPAN_LIT(LOSS_KEY));
 }

@@ -5,13 +5,13 @@
 #include "base/clock.h"
 #include "crypto/random.h"
 
-struct store *service_lock_now(const struct service_shared *shared, struct replica_now *now) {
+struct store *state_lock_now(const struct state_shared *shared, struct replica_now *now) {
     static _Thread_local struct random_nonces ahead; /* Saves a system call per lock. */
     if (random_nonce(&ahead, (uint8_t *)&now->random, sizeof(now->random)).err != E_OK) {
         now->random = UINT32_MAX; /* It is only used for retry jitter. */
     }
-    struct store *store = service_kv_lock(shared->kv);
+    struct store *store = state_store_lock(shared->kv);
     now->mono_ms = clock_mono_ms();
-    now->unix_ms = service_clock_unix_ms(shared->clock, now->mono_ms);
+    now->unix_ms = state_clock_unix_ms(shared->clock, now->mono_ms);
     return store;
 }

@@ -5,6 +5,6 @@
 #include "replica/replica.h"
 #include "state/shared.h"
 
-/* Like service_kv_lock, and also sets *now. The clock is read under the lock: a time read earlier
+/* Like state_store_lock, and also sets *now. The clock is read under the lock: a time read earlier
  * could precede one that another thread has since passed to the replica. */
-struct store *service_lock_now(const struct service_shared *shared, struct replica_now *now);
+struct store *state_lock_now(const struct state_shared *shared, struct replica_now *now);

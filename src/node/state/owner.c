@@ -20,21 +20,21 @@ struct accepted {
     uint64_t at_ms; /* Monotonic. 0: the slot is free. */
 };
 
-struct service_owner {
-    pthread_mutex_t mutex;          /* Guards the rest. No other lock is taken while it is held. */
-    struct service_owner_read read; /* Zero: not known. */
+struct state_owner {
+    pthread_mutex_t mutex;        /* Guards the rest. No other lock is taken while it is held. */
+    struct state_owner_read read; /* Zero: not known. */
     uint64_t read_at_ms;
     struct accepted accepted[ACCEPTED_COUNT_MAX];
 };
 
-RC service_owner_init(struct service_owner **out) {
+RC state_owner_init(struct state_owner **out) {
     *out = calloc(1, sizeof(**out));
     ENSURE(*out != NULL, NOMEM);
     ASSERT(pthread_mutex_init(&(*out)->mutex, NULL) == 0);
     return OK;
 }
 
-void service_owner_close(struct service_owner **self) {
+void state_owner_close(struct state_owner **self) {
     if (*self != NULL) {
         (void)pthread_mutex_destroy(&(*self)->mutex);
         free(*self);
@@ -46,28 +46,28 @@ static bool hash_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, KEYS_HASH_BYTES }, (struct span){ b, KEYS_HASH_BYTES });
 }
 
-bool service_owner_is_due(struct service_owner *self) {
+bool state_owner_is_due(struct state_owner *self) {
     (void)pthread_mutex_lock(&self->mutex);
     const bool is_due = self->read_at_ms == 0 || clock_mono_ms() - self->read_at_ms > OWNER_AGE_MS;
     (void)pthread_mutex_unlock(&self->mutex);
     return is_due;
 }
 
-void service_owner_set(struct service_owner *self, const struct service_owner_read *owner) {
+void state_owner_set(struct state_owner *self, const struct state_owner_read *owner) {
     (void)pthread_mutex_lock(&self->mutex);
     self->read = *owner;
     self->read_at_ms = clock_mono_ms();
     (void)pthread_mutex_unlock(&self->mutex);
 }
 
-static struct service_owner_read owner_of(struct service_owner *self) {
+static struct state_owner_read owner_of(struct state_owner *self) {
     (void)pthread_mutex_lock(&self->mutex);
-    const struct service_owner_read owner = self->read;
+    const struct state_owner_read owner = self->read;
     (void)pthread_mutex_unlock(&self->mutex);
     return owner;
 }
 
-static RC verify(const struct service_owner_read *owner, struct span text, struct span signature,
+static RC verify(const struct state_owner_read *owner, struct span text, struct span signature,
                  struct status *why) {
     if (clock_mono_ms() >= owner->until_ms) {
         return FAIL(why, UNAVAILABLE,
@@ -77,16 +77,15 @@ static RC verify(const struct service_owner_read *owner, struct span text, struc
     return registry_service_verify(owner->registry, &owner->signer, text, signature, why);
 }
 
-RC service_owner_check(struct service_owner *self, struct span text, struct span signature,
-                       struct status *why) {
-    const struct service_owner_read owner = owner_of(self);
+RC state_owner_check(struct state_owner *self, struct span text, struct span signature,
+                     struct status *why) {
+    const struct state_owner_read owner = owner_of(self);
     return verify(&owner, text, signature, why);
 }
 
 /* Records the contract's verdict, if there is one. Returns true if the signature was remembered before. A
  * text has only one slot, so variants of its signature cannot displace other permissions. */
-static bool note_verdict(struct service_owner *self, const struct accepted *seen,
-                         enum err verdict) {
+static bool note_verdict(struct state_owner *self, const struct accepted *seen, enum err verdict) {
     (void)pthread_mutex_lock(&self->mutex);
     struct accepted *slot = &self->accepted[0];
     for (size_t i = 1; i < ACCEPTED_COUNT_MAX && !hash_equal(slot->text, seen->text); i++) {
@@ -107,11 +106,11 @@ static bool note_verdict(struct service_owner *self, const struct accepted *seen
     return is_known;
 }
 
-RC service_owner_check_taker(const struct service_shared *shared, struct span text,
-                             struct span signature, struct status *why) {
-    struct service_owner *self = shared->owner;
-    const bool is_blind = service_has_standing(shared->readiness, STANDING_BLIND);
-    struct service_owner_read owner = owner_of(self);
+RC state_owner_check_taker(const struct state_shared *shared, struct span text,
+                           struct span signature, struct status *why) {
+    struct state_owner *self = shared->owner;
+    const bool is_blind = state_has_standing(shared->readiness, STANDING_BLIND);
+    struct state_owner_read owner = owner_of(self);
     if (is_blind && owner.until_ms != 0) {
         owner.until_ms = UINT64_MAX;
     }

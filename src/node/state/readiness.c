@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-void service_readiness_init(struct service_readiness *readiness) {
+void state_readiness_init(struct state_readiness *readiness) {
     memset(readiness->reasons, 0, sizeof(readiness->reasons));
     ASSERT(pthread_mutex_init(&readiness->mutex, NULL) == 0);
     atomic_init(&readiness->closed, 1U << READINESS_CHECK_STARTING);
@@ -16,12 +16,12 @@ void service_readiness_init(struct service_readiness *readiness) {
               STATUS_TEXT_BYTES);
 }
 
-void service_readiness_close(struct service_readiness *readiness) {
+void state_readiness_close(struct state_readiness *readiness) {
     (void)pthread_mutex_destroy(&readiness->mutex);
 }
 
 /* Returns the reason of the first failing check, or "". The caller holds the lock. */
-static const char *first_reason(const struct service_readiness *readiness) {
+static const char *first_reason(const struct state_readiness *readiness) {
     unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_relaxed);
     for (unsigned check = 0; check < READINESS_CHECK_COUNT; check++) {
         if ((closed & (1U << check)) != 0) {
@@ -31,8 +31,8 @@ static const char *first_reason(const struct service_readiness *readiness) {
     return "";
 }
 
-bool service_readiness_set(struct service_readiness *readiness, enum readiness_check check,
-                           const char *reason) {
+bool state_readiness_set(struct state_readiness *readiness, enum readiness_check check,
+                         const char *reason) {
     char before[STATUS_TEXT_BYTES];
     (void)pthread_mutex_lock(&readiness->mutex);
     text_copy(first_reason(readiness), before, sizeof(before));
@@ -47,7 +47,7 @@ bool service_readiness_set(struct service_readiness *readiness, enum readiness_c
     return changed;
 }
 
-bool service_readiness_reason(struct service_readiness *readiness, struct status *why) {
+bool state_readiness_reason(struct state_readiness *readiness, struct status *why) {
     (void)pthread_mutex_lock(&readiness->mutex);
     text_copy(first_reason(readiness), why->text, sizeof(why->text));
     (void)pthread_mutex_unlock(&readiness->mutex);
@@ -57,8 +57,8 @@ bool service_readiness_reason(struct service_readiness *readiness, struct status
     return is_open;
 }
 
-bool service_readiness_is_closed(const struct service_readiness *readiness,
-                                 enum readiness_check check) {
+bool state_readiness_is_closed(const struct state_readiness *readiness,
+                               enum readiness_check check) {
     return (atomic_load_explicit(&readiness->closed, memory_order_relaxed) & (1U << check)) != 0;
 }
 
@@ -72,16 +72,16 @@ const char *readiness_check_name(enum readiness_check check) {
     return names[check];
 }
 
-bool service_readiness_admits(const struct service_readiness *readiness) {
-    return service_readiness_allows(readiness) &&
+bool state_readiness_admits(const struct state_readiness *readiness) {
+    return state_readiness_allows(readiness) &&
            !atomic_load_explicit(&readiness->is_handing_over, memory_order_acquire);
 }
 
-void service_readiness_hand_over(struct service_readiness *readiness) {
+void state_readiness_hand_over(struct state_readiness *readiness) {
     atomic_store(&readiness->is_handing_over, true);
 }
 
-bool service_readiness_allows(const struct service_readiness *readiness) {
+bool state_readiness_allows(const struct state_readiness *readiness) {
     unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_acquire);
     return (closed & ~(1U << READINESS_CHECK_STOPPING)) == 0;
 }

@@ -29,7 +29,7 @@ enum readiness_check { READINESS_CHECK_MAP(READINESS_CHECK_ENUM) READINESS_CHECK
 #undef READINESS_CHECK_ENUM
 
 /* Embedded. The lock is taken only to change a check or to read the reason. */
-struct service_readiness {
+struct state_readiness {
     pthread_mutex_t mutex;
     atomic_uint closed; /* Bit n is set if check n fails. */
     atomic_bool is_handing_over;
@@ -38,25 +38,24 @@ struct service_readiness {
 };
 
 /* Initially the STARTING check fails. */
-void service_readiness_init(struct service_readiness *readiness);
+void state_readiness_init(struct state_readiness *readiness);
 /* Call it when no other thread uses the object. */
-void service_readiness_close(struct service_readiness *readiness);
+void state_readiness_close(struct state_readiness *readiness);
 
 /* Marks a check as failing with a reason (copied), or as passing with NULL. Returns true if that
- * changed the result of service_readiness_reason; the caller then logs it. */
-bool service_readiness_set(struct service_readiness *readiness, enum readiness_check check,
-                           const char *reason);
+ * changed the result of state_readiness_reason; the caller then logs it. */
+bool state_readiness_set(struct state_readiness *readiness, enum readiness_check check,
+                         const char *reason);
 /* Returns true if all checks pass. Sets *why to OK, or to UNAVAILABLE with the reason. */
-bool service_readiness_reason(struct service_readiness *readiness, struct status *why);
+bool state_readiness_reason(struct state_readiness *readiness, struct status *why);
 /* Returns true if that check fails. */
-bool service_readiness_is_closed(const struct service_readiness *readiness,
-                                 enum readiness_check check);
+bool state_readiness_is_closed(const struct state_readiness *readiness, enum readiness_check check);
 /* Returns the check's label, for example "clock". */
 const char *readiness_check_name(enum readiness_check check);
 /* Refuses new client calls but keeps the connections, so that the other members can pull what only
  * this node has. */
-void service_readiness_hand_over(struct service_readiness *readiness);
+void state_readiness_hand_over(struct state_readiness *readiness);
 /* Returns true if new calls may start. */
-bool service_readiness_admits(const struct service_readiness *readiness);
+bool state_readiness_admits(const struct state_readiness *readiness);
 /* Returns true if calls may run: all checks except STOPPING pass. One atomic read. */
-bool service_readiness_allows(const struct service_readiness *readiness);
+bool state_readiness_allows(const struct state_readiness *readiness);

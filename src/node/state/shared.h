@@ -15,26 +15,26 @@
 /* The frame limit between members: the largest possible record plus two full version vectors. */
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
-struct audit;         /* audit/audit.h */
-struct service_owner; /* state/owner.h */
+struct audit;       /* audit/audit.h */
+struct state_owner; /* state/owner.h */
 
 /* Set up before the workers start, unchanged while they run. */
-struct service_shared {
-    struct service_kv *kv;
+struct state_shared {
+    struct state_store *kv;
     struct replica *replica;     /* Guarded by kv's lock. */
     struct consensus *consensus; /* Guarded by the same lock. */
     atomic_bool *is_stopping;    /* Long polls end at once. */
     atomic_bool *is_data_held;   /* Data calls are refused (replica_is_held). NULL: never. */
-    const struct service_readiness *readiness; /* Decides if a write may proceed after a wait. */
+    const struct state_readiness *readiness; /* Decides if a write may proceed after a wait. */
     struct keys_ring *keys;
-    /* The workers' initial master secret. Zero: none until service_kms_use_secret. */
+    /* The workers' initial master secret. Zero: none until dispatch_runner_use_secret. */
     uint8_t secret_hash[KEYS_HASH_BYTES];
-    const struct service_clock *clock;
+    const struct state_clock *clock;
     bool is_on_chain; /* False in a development node. */
     uint64_t kms_app_id;
     uint64_t chain_id; /* This and the next are the domain of statements. */
     struct wallet kms_registry;
-    struct service_owner *owner;   /* KMSRegistry's. */
+    struct state_owner *owner;     /* KMSRegistry's. */
     struct wallet kms_generations; /* The contract. Zero: none. */
     /* Members must have the same contract, because the cluster has or may have rotated. NULL: never. */
     atomic_bool *requires_generations;
@@ -45,6 +45,6 @@ struct service_shared {
     uint64_t value_bytes_max;
     uint64_t rate_limit_per_minute; /* Only reported here. 0: off. */
     uint64_t read_wait_ms;
-    struct service_durability_stats *durability_stats;
+    struct state_durability_stats *durability_stats;
     struct audit *audit; /* NULL: auditing is off. */
 };

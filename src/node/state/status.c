@@ -9,39 +9,39 @@
 
 #include "keys/named.h"
 
-struct service_status {
-    struct service_status_cfg cfg;
+struct state_status {
+    struct state_status_cfg cfg;
     atomic_uint_least64_t tls_not_after_unix_s;
     atomic_uint_least32_t collecting;
     atomic_uint_least32_t collected_from;
     pthread_mutex_t mutex; /* Guards the rest. */
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
-    uint8_t master_hash[SERVICE_HASH_BYTES];
-    struct service_signers signers; /* Those of master_hash that have been derived. */
-    struct service_kept kept;
+    uint8_t master_hash[STATE_HASH_BYTES];
+    struct state_signers signers; /* Those of master_hash that have been derived. */
+    struct state_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
-    struct service_tee_key tee_key;
-    struct service_chain_view chain;
+    struct state_tee_key tee_key;
+    struct state_chain_view chain;
     struct registry_members members;
 };
 
-RC service_status_init(struct service_status **out, const struct service_status_cfg *cfg) {
+RC state_status_init(struct state_status **out, const struct state_status_cfg *cfg) {
     *out = NULL;
-    struct service_status *status = calloc(1, sizeof(*status));
+    struct state_status *status = calloc(1, sizeof(*status));
     ENSURE(status != NULL, NOMEM);
     status->cfg = *cfg;
     status->wallet = cfg->wallet;
     status->tee_key.is_required = cfg->requires_tee_key;
     (void)snprintf(status->url, sizeof(status->url), "%s", cfg->url);
     ASSERT(pthread_mutex_init(&status->mutex, NULL) == 0);
-    service_status_set_master_hash(status, cfg->master_hash);
+    state_status_set_master_hash(status, cfg->master_hash);
     *out = status;
     return OK;
 }
 
-void service_status_close(struct service_status **status) {
+void state_status_close(struct state_status **status) {
     if (*status == NULL) {
         return;
     }
@@ -50,8 +50,7 @@ void service_status_close(struct service_status **status) {
     *status = NULL;
 }
 
-void service_status_set_members(struct service_status *status,
-                                const struct registry_members *members) {
+void state_status_set_members(struct state_status *status, const struct registry_members *members) {
     ASSERT(members->count <= REGISTRY_MEMBER_COUNT_MAX);
     (void)pthread_mutex_lock(&status->mutex);
     status->members.as_of_mono_ms = members->as_of_mono_ms;
@@ -62,27 +61,27 @@ void service_status_set_members(struct service_status *status,
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-struct wallet service_status_wallet(struct service_status *status) {
+struct wallet state_status_wallet(struct state_status *status) {
     (void)pthread_mutex_lock(&status->mutex);
     const struct wallet wallet = status->wallet;
     (void)pthread_mutex_unlock(&status->mutex);
     return wallet;
 }
 
-void service_status_set_wallet(struct service_status *status, const struct wallet *wallet) {
+void state_status_set_wallet(struct state_status *status, const struct wallet *wallet) {
     (void)pthread_mutex_lock(&status->mutex);
     status->wallet = *wallet;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_url(struct service_status *status, const char *url) {
+void state_status_set_url(struct state_status *status, const char *url) {
     (void)pthread_mutex_lock(&status->mutex);
     (void)snprintf(status->url, sizeof(status->url), "%s", url);
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_master_hash(struct service_status *status,
-                                    const uint8_t hash[static SERVICE_HASH_BYTES]) {
+void state_status_set_master_hash(struct state_status *status,
+                                  const uint8_t hash[static STATE_HASH_BYTES]) {
     (void)pthread_mutex_lock(&status->mutex);
     if (!generation_hash_equal(hash, status->master_hash)) {
         memset(&status->signers, 0, sizeof(status->signers));
@@ -91,9 +90,9 @@ void service_status_set_master_hash(struct service_status *status,
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_signers(struct service_status *status, struct service_signers *out) {
+void state_status_signers(struct state_status *status, struct state_signers *out) {
     struct keys_ring *ring = status->cfg.keys;
-    uint8_t root[SERVICE_HASH_BYTES];
+    uint8_t root[STATE_HASH_BYTES];
     bool has_derived = false;
     (void)pthread_mutex_lock(&status->mutex);
     memcpy(root, status->master_hash, sizeof(root));
@@ -112,21 +111,20 @@ void service_status_signers(struct service_status *status, struct service_signer
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_master_hash(struct service_status *status,
-                                uint8_t hash[static SERVICE_HASH_BYTES]) {
+void state_status_master_hash(struct state_status *status, uint8_t hash[static STATE_HASH_BYTES]) {
     (void)pthread_mutex_lock(&status->mutex);
-    memcpy(hash, status->master_hash, SERVICE_HASH_BYTES);
+    memcpy(hash, status->master_hash, STATE_HASH_BYTES);
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_kept(struct service_status *status, const struct service_kept *kept) {
-    ASSERT(kept->former_count <= SERVICE_FORMER_COUNT_MAX);
+void state_status_set_kept(struct state_status *status, const struct state_kept *kept) {
+    ASSERT(kept->former_count <= STATE_FORMER_COUNT_MAX);
     (void)pthread_mutex_lock(&status->mutex);
     status->kept = *kept;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_tee_pubkey(struct service_status *status, struct span der) {
+void state_status_set_tee_pubkey(struct state_status *status, struct span der) {
     ASSERT(der.len <= sizeof(status->tee_pubkey));
     (void)pthread_mutex_lock(&status->mutex);
     memcpy(status->tee_pubkey, der.ptr, der.len);
@@ -134,71 +132,70 @@ void service_status_set_tee_pubkey(struct service_status *status, struct span de
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_scheme(struct service_status *status, enum service_scheme scheme) {
+void state_status_set_scheme(struct state_status *status, enum state_scheme scheme) {
     (void)pthread_mutex_lock(&status->mutex);
     status->tee_key.scheme = scheme;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_chain(struct service_status *status,
-                              const struct service_chain_view *view) {
+void state_status_set_chain(struct state_status *status, const struct state_chain_view *view) {
     (void)pthread_mutex_lock(&status->mutex);
     status->chain = *view;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_chain(struct service_status *status, struct service_chain_view *out) {
+void state_status_chain(struct state_status *status, struct state_chain_view *out) {
     (void)pthread_mutex_lock(&status->mutex);
     *out = status->chain;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s) {
+void state_status_set_tls(struct state_status *status, uint64_t not_after_unix_s) {
     atomic_store_explicit(&status->tls_not_after_unix_s, not_after_unix_s, memory_order_relaxed);
 }
 
-void service_status_set_collecting(struct service_status *status, uint32_t collecting,
-                                   uint32_t collected_from) {
+void state_status_set_collecting(struct state_status *status, uint32_t collecting,
+                                 uint32_t collected_from) {
     atomic_store_explicit(&status->collected_from, collected_from, memory_order_relaxed);
     atomic_store_explicit(&status->collecting, collecting, memory_order_relaxed);
 }
 
 /* Returns the application's row, which is added if need be. Rows are never removed, so the counters
  * only grow. The caller holds the mutex. */
-static struct service_unproven *unproven_of(struct service_tee_key *tee_key, uint64_t app_id) {
+static struct state_unproven *unproven_of(struct state_tee_key *tee_key, uint64_t app_id) {
     size_t idx = 0;
-    while (idx < tee_key->app_count && idx < SERVICE_UNPROVEN_APP_COUNT_MAX &&
+    while (idx < tee_key->app_count && idx < STATE_UNPROVEN_APP_COUNT_MAX &&
            tee_key->apps[idx].app_id != app_id) {
         idx++;
     }
     if (idx == tee_key->app_count) {
-        tee_key->apps[idx].app_id = idx < SERVICE_UNPROVEN_APP_COUNT_MAX ? app_id : 0;
+        tee_key->apps[idx].app_id = idx < STATE_UNPROVEN_APP_COUNT_MAX ? app_id : 0;
         tee_key->app_count++;
     }
     return &tee_key->apps[idx];
 }
 
-void service_status_open_unproven(struct service_status *status, uint64_t app_id) {
+void state_status_open_unproven(struct state_status *status, uint64_t app_id) {
     (void)pthread_mutex_lock(&status->mutex);
-    struct service_unproven *app = unproven_of(&status->tee_key, app_id);
+    struct state_unproven *app = unproven_of(&status->tee_key, app_id);
     app->open_count++;
     app->total_count++;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_close_unproven(struct service_status *status, uint64_t app_id) {
+void state_status_close_unproven(struct state_status *status, uint64_t app_id) {
     (void)pthread_mutex_lock(&status->mutex);
-    struct service_unproven *app = unproven_of(&status->tee_key, app_id);
+    struct state_unproven *app = unproven_of(&status->tee_key, app_id);
     ASSERT(app->open_count > 0);
     app->open_count--;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-const struct service_status_cfg *service_status_cfg(const struct service_status *status) {
+const struct state_status_cfg *state_status_cfg(const struct state_status *status) {
     return &status->cfg;
 }
 
-static void read_guarded(struct service_status *status, struct service_snapshot *out) {
+static void read_guarded(struct state_status *status, struct state_snapshot *out) {
     (void)pthread_mutex_lock(&status->mutex);
     out->wallet = status->wallet;
     memcpy(out->url, status->url, sizeof(out->url));
@@ -220,12 +217,11 @@ static void read_guarded(struct service_status *status, struct service_snapshot 
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
-void service_status_read(struct service_status *status, uint64_t now_ms,
-                         struct service_snapshot *out) {
-    *out = (struct service_snapshot){ 0 };
-    out->serving = service_readiness_reason(status->cfg.readiness, &out->why);
+void state_status_read(struct state_status *status, uint64_t now_ms, struct state_snapshot *out) {
+    *out = (struct state_snapshot){ 0 };
+    out->serving = state_readiness_reason(status->cfg.readiness, &out->why);
     out->uptime_ms = now_ms - status->cfg.started_at_ms;
-    out->unix_ms = service_clock_unix_ms(status->cfg.clock, now_ms);
+    out->unix_ms = state_clock_unix_ms(status->cfg.clock, now_ms);
     out->tls_not_after_unix_s =
         atomic_load_explicit(&status->tls_not_after_unix_s, memory_order_relaxed);
     out->collecting = atomic_load_explicit(&status->collecting, memory_order_relaxed);
@@ -234,13 +230,13 @@ void service_status_read(struct service_status *status, uint64_t now_ms,
     if (status->cfg.keys != NULL) {
         out->origin = keys_ring_origin(status->cfg.keys, out->master_hash);
     }
-    service_kv_writer(status->cfg.kv, out->writer);
-    service_kv_stats(status->cfg.kv, &out->store);
+    state_store_writer(status->cfg.kv, out->writer);
+    state_store_stats(status->cfg.kv, &out->store);
 }
 
-void service_status_each_member(struct service_status *status,
-                                bool (*each)(void *ctx, const struct auth_instance *member),
-                                void *ctx) {
+void state_status_each_member(struct state_status *status,
+                              bool (*each)(void *ctx, const struct auth_instance *member),
+                              void *ctx) {
     (void)pthread_mutex_lock(&status->mutex);
     for (size_t i = 0; i < status->members.count; i++) {
         if (!each(ctx, &status->members.at[i])) {

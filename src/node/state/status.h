@@ -9,47 +9,47 @@
 #include "state/readiness.h"
 #include "state/store.h"
 
-#define SERVICE_HASH_BYTES 32
+#define STATE_HASH_BYTES 32
 
-#define SERVICE_FORMER_COUNT_MAX 8
+#define STATE_FORMER_COUNT_MAX 8
 
 /* The hashes of the master secrets that the node keeps in addition to the current one. */
-struct service_kept {
-    uint8_t former[SERVICE_FORMER_COUNT_MAX][SERVICE_HASH_BYTES]; /* Oldest first. */
+struct state_kept {
+    uint8_t former[STATE_FORMER_COUNT_MAX][STATE_HASH_BYTES]; /* Oldest first. */
     size_t former_count;
-    uint8_t next[SERVICE_HASH_BYTES]; /* Its hash is not on chain yet. All zero: none. */
+    uint8_t next[STATE_HASH_BYTES]; /* Its hash is not on chain yet. All zero: none. */
 };
 
-#define SERVICE_UNPROVEN_APP_COUNT_MAX 32
+#define STATE_UNPROVEN_APP_COUNT_MAX 32
 
 /* An application's connections that called without proof of their enclave key. */
-struct service_unproven {
-    uint64_t app_id; /* 0: all applications after the first SERVICE_UNPROVEN_APP_COUNT_MAX. */
+struct state_unproven {
+    uint64_t app_id; /* 0: all applications after the first STATE_UNPROVEN_APP_COUNT_MAX. */
     uint64_t open_count;
     uint64_t total_count; /* Since the node started. */
 };
 
 /* Whether this build can decrypt what the node's own Odyn encrypts. */
-enum service_scheme { SERVICE_SCHEME_UNCHECKED, SERVICE_SCHEME_KNOWN, SERVICE_SCHEME_UNKNOWN };
+enum state_scheme { STATE_SCHEME_UNCHECKED, STATE_SCHEME_KNOWN, STATE_SCHEME_UNKNOWN };
 
-struct service_tee_key {
+struct state_tee_key {
     bool is_required;
-    enum service_scheme scheme;
-    struct service_unproven apps[SERVICE_UNPROVEN_APP_COUNT_MAX + 1];
+    enum state_scheme scheme;
+    struct state_unproven apps[STATE_UNPROVEN_APP_COUNT_MAX + 1];
     size_t app_count;
 };
 
 /* What survives a restart of nova-kms --dev, as constant HTML for its page. Both are NULL on
  * chain. */
-struct service_development {
+struct state_development {
     const char *secret;
     const char *data;
 };
 
-/* The initial status. Pointers are borrowed until service_status_close. */
-struct service_status_cfg {
-    struct service_readiness *readiness;
-    struct service_kv *kv;
+/* The initial status. Pointers are borrowed until state_status_close. */
+struct state_status_cfg {
+    struct state_readiness *readiness;
+    struct state_store *kv;
     struct keys_ring *keys; /* For the statement signer. NULL: there is none. */
     const char *version;
     const char *url;      /* The node's own URL. Empty if not known yet; see the setters. */
@@ -60,76 +60,74 @@ struct service_status_cfg {
         kms_registry; /* The contract. A development node only names it in signed texts. */
     struct wallet app_registry;    /* The platform's contract; used in the same way. */
     struct wallet kms_generations; /* Zero: none. */
-    uint8_t master_hash[SERVICE_HASH_BYTES];
+    uint8_t master_hash[STATE_HASH_BYTES];
     uint64_t started_at_ms; /* Monotonic. */
-    const struct service_clock *clock;
+    const struct state_clock *clock;
     uint64_t tls_lifetime_s; /* The lifetime of a new TLS credential. */
-    struct service_development development;
+    struct state_development development;
     bool requires_tee_key;
 };
 
-struct service_status; /* Opaque. */
+struct state_status; /* Opaque. */
 
 /* Creates a status that the caller owns; *out is NULL on error. Copies cfg. NOMEM. */
-RC service_status_init(struct service_status **out, const struct service_status_cfg *cfg);
+RC state_status_init(struct state_status **out, const struct state_status_cfg *cfg);
 /* Frees *status and sets it to NULL. Accepts NULL in *status. */
-void service_status_close(struct service_status **status);
+void state_status_close(struct state_status **status);
 
 /* Copies the cluster's members. Call it after each read of the registry. */
-void service_status_set_members(struct service_status *status,
-                                const struct registry_members *members);
+void state_status_set_members(struct state_status *status, const struct registry_members *members);
 
 /* Set the node's wallet as Odyn reports it, its URL in the registry (copied; at most
  * AUTH_URL_BYTES_MAX), and the hash of its master secret (zero for none). */
-void service_status_set_wallet(struct service_status *status, const struct wallet *wallet);
+void state_status_set_wallet(struct state_status *status, const struct wallet *wallet);
 /* Returns the node's wallet; zero until Odyn has reported it. */
-struct wallet service_status_wallet(struct service_status *status);
-void service_status_set_url(struct service_status *status, const char *url);
-void service_status_set_master_hash(struct service_status *status,
-                                    const uint8_t hash[static SERVICE_HASH_BYTES]);
+struct wallet state_status_wallet(struct state_status *status);
+void state_status_set_url(struct state_status *status, const char *url);
+void state_status_set_master_hash(struct state_status *status,
+                                  const uint8_t hash[static STATE_HASH_BYTES]);
 
 /* Copies the hash. */
-void service_status_master_hash(struct service_status *status,
-                                uint8_t hash[static SERVICE_HASH_BYTES]);
+void state_status_master_hash(struct state_status *status, uint8_t hash[static STATE_HASH_BYTES]);
 
-void service_status_set_kept(struct service_status *status, const struct service_kept *kept);
+void state_status_set_kept(struct state_status *status, const struct state_kept *kept);
 
 /* Sets the enclave's encryption key in DER, which is teePubkey on chain. */
-void service_status_set_tee_pubkey(struct service_status *status, struct span der);
+void state_status_set_tee_pubkey(struct state_status *status, struct span der);
 /* Sets the result of checking the runtime's encryption scheme. */
-void service_status_set_scheme(struct service_status *status, enum service_scheme scheme);
+void state_status_set_scheme(struct state_status *status, enum state_scheme scheme);
 
 /* Sets the fields of GetStatusResponse with these names. */
-void service_status_set_collecting(struct service_status *status, uint32_t collecting,
-                                   uint32_t collected_from);
+void state_status_set_collecting(struct state_status *status, uint32_t collecting,
+                                 uint32_t collected_from);
 
 /* How long the node's view of the chain lasts. Times are monotonic. All zero on a development node. */
-struct service_chain_view {
+struct state_chain_view {
     uint64_t stale_at_ms; /* From then on a refresh is overdue. */
     uint64_t expires_at_ms;
     struct status failure; /* Of a read since the last refresh, or empty. */
 };
 /* Both copy the view. */
-void service_status_set_chain(struct service_status *status, const struct service_chain_view *view);
-void service_status_chain(struct service_status *status, struct service_chain_view *out);
+void state_status_set_chain(struct state_status *status, const struct state_chain_view *view);
+void state_status_chain(struct state_status *status, struct state_chain_view *out);
 
 /* Sets the expiry of the current TLS credential; 0 if there is none. */
-void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s);
+void state_status_set_tls(struct state_status *status, uint64_t not_after_unix_s);
 
 /* Counts a connection of app_id (not 0) that calls without proof of its enclave key. Call
- * service_status_close_unproven with the same app_id when that connection closes. */
-void service_status_open_unproven(struct service_status *status, uint64_t app_id);
-void service_status_close_unproven(struct service_status *status, uint64_t app_id);
+ * state_status_close_unproven with the same app_id when that connection closes. */
+void state_status_open_unproven(struct state_status *status, uint64_t app_id);
+void state_status_close_unproven(struct state_status *status, uint64_t app_id);
 
-struct service_snapshot {
+struct state_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
-    uint8_t master_hash[SERVICE_HASH_BYTES];
+    uint8_t master_hash[STATE_HASH_BYTES];
     struct keys_origin origin; /* Of the secret with master_hash. */
-    struct service_kept kept;
+    struct state_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len; /* 0: not known yet. */
-    struct service_tee_key tee_key;
+    struct state_tee_key tee_key;
     bool serving;
     struct status why; /* Empty when serving. */
     uint64_t uptime_ms;
@@ -146,20 +144,19 @@ struct service_snapshot {
 
 /* Returns the configuration, borrowed. Take url, wallet and master_hash from the snapshot
  * instead. */
-const struct service_status_cfg *service_status_cfg(const struct service_status *status);
+const struct state_status_cfg *state_status_cfg(const struct state_status *status);
 /* Takes a snapshot. now_ms is monotonic. */
-void service_status_read(struct service_status *status, uint64_t now_ms,
-                         struct service_snapshot *out);
+void state_status_read(struct state_status *status, uint64_t now_ms, struct state_snapshot *out);
 
 /* The statement signers, by generation. Zero for a generation that the node does not use. */
-struct service_signers {
+struct state_signers {
     struct wallet at[GENERATION_MAX + 1];
 };
 /* Copies the signers. The first call after a rotation derives the new generation's signer. */
-void service_status_signers(struct service_status *status, struct service_signers *out);
+void state_status_signers(struct state_status *status, struct state_signers *out);
 
 /* Calls each(ctx, member) for every member until it returns false. It runs under the status lock,
  * so it must only copy. */
-void service_status_each_member(struct service_status *status,
-                                bool (*each)(void *ctx, const struct auth_instance *member),
-                                void *ctx);
+void state_status_each_member(struct state_status *status,
+                              bool (*each)(void *ctx, const struct auth_instance *member),
+                              void *ctx);

@@ -14,7 +14,7 @@
 /* Attempts to copy a large value that keeps growing while the lock is released. */
 #define COPY_TRIES 3
 
-struct service_kv {
+struct state_store {
     pthread_mutex_t mutex; /* Guards store and merged_count. */
     pthread_mutex_t turn;  /* Held by the thread that gets the mutex next. */
     struct store *store;
@@ -24,12 +24,12 @@ struct service_kv {
     struct listener {
         void (*changed)(void *ctx);
         void *ctx;
-    } listeners[SERVICE_KV_LISTENER_COUNT_MAX];
+    } listeners[STATE_STORE_LISTENER_COUNT_MAX];
 };
 
-RC service_kv_init(struct service_kv **out, const struct store_cfg *cfg) {
+RC state_store_init(struct state_store **out, const struct store_cfg *cfg) {
     *out = NULL;
-    struct service_kv *kv = calloc(1, sizeof(*kv));
+    struct state_store *kv = calloc(1, sizeof(*kv));
     ENSURE(kv != NULL, NOMEM);
     struct rc rc = store_init(&kv->store, cfg);
     if (rc.err != E_OK) {
@@ -48,7 +48,7 @@ RC service_kv_init(struct service_kv **out, const struct store_cfg *cfg) {
     return OK;
 }
 
-void service_kv_close(struct service_kv **kv) {
+void state_store_close(struct state_store **kv) {
     if (*kv == NULL) {
         return;
     }
@@ -62,56 +62,56 @@ void service_kv_close(struct service_kv **kv) {
 
 /* A plain mutex is unfair: a thread that relocks it at once, as when merging a page, starves the
  * threads that sleep on it. The second mutex makes them take turns. */
-static void lock_in_turn(struct service_kv *kv) {
+static void lock_in_turn(struct state_store *kv) {
     (void)pthread_mutex_lock(&kv->turn);
     (void)pthread_mutex_lock(&kv->mutex);
     (void)pthread_mutex_unlock(&kv->turn);
 }
 
 /* For a single short critical section, which may overtake waiting threads. */
-static void lock(struct service_kv *kv) {
+static void lock(struct state_store *kv) {
     if (pthread_mutex_trylock(&kv->mutex) != 0) {
         lock_in_turn(kv);
     }
 }
 
-static void unlock(struct service_kv *kv) {
+static void unlock(struct state_store *kv) {
     (void)pthread_mutex_unlock(&kv->mutex);
 }
 
-static void tell_listeners(struct service_kv *kv) {
+static void tell_listeners(struct state_store *kv) {
     for (size_t i = 0; i < kv->listener_count; i++) {
         kv->listeners[i].changed(kv->listeners[i].ctx);
     }
 }
 
-struct store *service_kv_lock(struct service_kv *kv) {
+struct store *state_store_lock(struct state_store *kv) {
     lock_in_turn(kv);
     return kv->store;
 }
 
-void service_kv_unlock(struct service_kv *kv, bool changed) {
+void state_store_unlock(struct state_store *kv, bool changed) {
     unlock(kv);
     if (changed) {
         tell_listeners(kv);
     }
 }
 
-void service_kv_exchange(struct service_kv *kv, struct store **store) {
+void state_store_exchange(struct state_store *kv, struct store **store) {
     struct store *former = kv->store;
     kv->store = *store;
     *store = former;
 }
 
-void service_kv_note_merged(struct service_kv *kv, uint64_t count) {
+void state_store_note_merged(struct state_store *kv, uint64_t count) {
     kv->merged_count += count;
 }
 
-uint64_t service_kv_own_changes(const struct service_kv *kv) {
+uint64_t state_store_own_changes(const struct state_store *kv) {
     return store_log_last(kv->store) - kv->merged_count; /* May wrap: it is only compared. */
 }
 
-RC service_kv_put(struct service_kv *kv, const struct store_write *w, struct store_written *out) {
+RC state_store_put(struct state_store *kv, const struct store_write *w, struct store_written *out) {
     lock(kv);
     struct rc rc = store_put(kv->store, w, out);
     unlock(kv);
@@ -119,8 +119,8 @@ RC service_kv_put(struct service_kv *kv, const struct store_write *w, struct sto
     return rc;
 }
 
-RC service_kv_delete(struct service_kv *kv, const struct store_write *w,
-                     struct store_written *out) {
+RC state_store_delete(struct state_store *kv, const struct store_write *w,
+                      struct store_written *out) {
     lock(kv);
     struct rc rc = store_delete(kv->store, w, out);
     unlock(kv);
@@ -128,7 +128,7 @@ RC service_kv_delete(struct service_kv *kv, const struct store_write *w,
     return rc;
 }
 
-bool service_shown_is_known(const struct service_shown *shown, const struct store *store) {
+bool state_shown_is_known(const struct state_shown *shown, const struct store *store) {
     /* The caller's own write is usually also the greatest stamp, which saves a lookup. */
     if (!store_covers(store, &shown->seen)) {
         return backup_horizon_covers(store, &shown->seen) && store_covers(store, &shown->wrote);
@@ -140,9 +140,9 @@ bool service_shown_is_known(const struct service_shown *shown, const struct stor
 
 /* The caller holds the lock. TOO_BIG if the value needs more than *capacity bytes, which is then
  * set to its size. */
-static RC copy_value(struct service_kv *kv, const struct service_kv_query *query,
-                     struct arena *arena, size_t *capacity, struct service_kv_value *out) {
-    ENSURE(service_shown_is_known(&query->shown, kv->store), AGAIN);
+static RC copy_value(struct state_store *kv, const struct state_store_query *query,
+                     struct arena *arena, size_t *capacity, struct state_store_value *out) {
+    ENSURE(state_shown_is_known(&query->shown, kv->store), AGAIN);
     struct store_record record = { 0 };
     struct rc rc = store_get(kv->store, query->app_id, query->key, query->now_unix_ms, &record);
     out->stamp = record.stamp;
@@ -161,9 +161,9 @@ static RC copy_value(struct service_kv *kv, const struct service_kv_query *query
     return OK;
 }
 
-RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, struct arena *arena,
-                  struct service_kv_value *out) {
-    *out = (struct service_kv_value){ 0 };
+RC state_store_get(struct state_store *kv, const struct state_store_query *query,
+                   struct arena *arena, struct state_store_value *out) {
+    *out = (struct state_store_value){ 0 };
     size_t capacity = 0;
     for (unsigned try = 0; try < COPY_TRIES; try++) {
         lock(kv);
@@ -178,8 +178,8 @@ RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, s
     return ERR(NOMEM); /* The value grew on every attempt; do not let that fill the arena. */
 }
 
-bool service_kv_holds(struct service_kv *kv, uint64_t app_id, struct span key,
-                      uint64_t now_unix_ms) {
+bool state_store_holds(struct state_store *kv, uint64_t app_id, struct span key,
+                       uint64_t now_unix_ms) {
     struct store_record record;
     lock(kv);
     struct rc rc = store_get(kv->store, app_id, key, now_unix_ms, &record);
@@ -194,25 +194,25 @@ static RC copy_bytes(struct arena *arena, struct span in, uint8_t **out) {
 }
 
 /* Copies one step of a list. The caller holds the lock. */
-static RC list_step(struct service_kv *kv, const struct service_kv_range *range,
-                    struct arena *arena, struct service_kv_page *page) {
-    struct store_record records[SERVICE_KV_LIST_STEP];
+static RC list_step(struct state_store *kv, const struct state_store_range *range,
+                    struct arena *arena, struct state_store_page *page) {
+    struct store_record records[STATE_STORE_LIST_STEP];
     uint32_t left = range->limit - page->count;
     const struct store_range step = {
         .app_id = range->app_id,
         .prefix = range->prefix,
         .after = page->more ? page->next_after : range->after,
         .now_unix_ms = range->now_unix_ms,
-        .limit = left < SERVICE_KV_LIST_STEP ? left : SERVICE_KV_LIST_STEP,
+        .limit = left < STATE_STORE_LIST_STEP ? left : STATE_STORE_LIST_STEP,
     };
     struct store_page got = { 0 };
-    ENSURE(service_shown_is_known(&range->shown, kv->store), AGAIN);
+    ENSURE(state_shown_is_known(&range->shown, kv->store), AGAIN);
     TRY(store_list(kv->store, &step, records, &got));
     for (size_t i = 0; i < got.count; i++) {
         if (range->skips_expiring && records[i].expires_unix_ms != 0) {
             continue;
         }
-        struct service_kv_entry *entry = &page->entries[page->count];
+        struct state_store_entry *entry = &page->entries[page->count];
         TRY(copy_bytes(arena, records[i].key, &entry->key));
         entry->key_len = records[i].key.len;
         entry->ciphertext_len = records[i].ciphertext.len;
@@ -229,14 +229,14 @@ static RC list_step(struct service_kv *kv, const struct service_kv_range *range,
     return OK;
 }
 
-RC service_kv_list(struct service_kv *kv, const struct service_kv_range *range, struct arena *arena,
-                   struct service_kv_page *out) {
-    *out = (struct service_kv_page){ 0 };
+RC state_store_list(struct state_store *kv, const struct state_store_range *range,
+                    struct arena *arena, struct state_store_page *out) {
+    *out = (struct state_store_page){ 0 };
     out->entries = arena_take(arena, range->limit * sizeof(*out->entries));
     ENSURE(out->entries != NULL, NOMEM);
     /* The app's quota bounds the records that are skipped. */
     for (unsigned i = 0;
-         i < SERVICE_KV_LIST_STEPS_MAX || (range->skips_expiring && out->count == 0); i++) {
+         i < STATE_STORE_LIST_STEPS_MAX || (range->skips_expiring && out->count == 0); i++) {
         lock(kv);
         struct rc rc = list_step(kv, range, arena, out);
         unlock(kv);
@@ -248,35 +248,35 @@ RC service_kv_list(struct service_kv *kv, const struct service_kv_range *range, 
     return OK;
 }
 
-bool service_kv_covers(struct service_kv *kv, const struct service_shown *shown) {
-    if (store_stamp_is_none(service_shown_max(shown))) {
+bool state_store_covers(struct state_store *kv, const struct state_shown *shown) {
+    if (store_stamp_is_none(state_shown_max(shown))) {
         return true;
     }
     lock(kv);
-    bool covers = service_shown_is_known(shown, kv->store);
+    bool covers = state_shown_is_known(shown, kv->store);
     unlock(kv);
     return covers;
 }
 
-RC service_kv_listen(struct service_kv *kv, void (*changed)(void *ctx), void *ctx) {
-    ENSURE(kv->listener_count < SERVICE_KV_LISTENER_COUNT_MAX, QUOTA);
+RC state_store_listen(struct state_store *kv, void (*changed)(void *ctx), void *ctx) {
+    ENSURE(kv->listener_count < STATE_STORE_LISTENER_COUNT_MAX, QUOTA);
     kv->listeners[kv->listener_count] = (struct listener){ changed, ctx };
     kv->listener_count++;
     return OK;
 }
 
-void service_kv_stats(struct service_kv *kv, struct store_stats *out) {
+void state_store_stats(struct state_store *kv, struct store_stats *out) {
     lock(kv);
     store_stats(kv->store, out);
     unlock(kv);
 }
 
-void service_kv_writer(struct service_kv *kv, uint8_t out[static STORE_WRITER_BYTES]) {
+void state_store_writer(struct state_store *kv, uint8_t out[static STORE_WRITER_BYTES]) {
     lock(kv);
     memcpy(out, store_writer(kv->store), STORE_WRITER_BYTES);
     unlock(kv);
 }
 
-const struct store_cfg *service_kv_cfg(const struct service_kv *kv) {
+const struct store_cfg *state_store_cfg(const struct state_store *kv) {
     return &kv->cfg;
 }

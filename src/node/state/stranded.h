@@ -7,16 +7,16 @@
 #include "state/readiness.h"
 #include "state/shared.h"
 
-/* The bits of service_readiness.standing. A development node has none. */
+/* The bits of state_readiness.standing. A development node has none. */
 #define STANDING_BLIND 1U      /* The node has no fresh read of the chain. */
 #define STANDING_EXCLUDED 2U   /* Its last read did not show it as a member. */
 #define STANDING_HAS_DATA 4U   /* As bootstrap_has_data. Cleared before the secret changes. */
 #define STANDING_UNAPPROVED 8U /* As bootstrap_awaits_approval. */
 
 /* Returns true if any of those bits is set. */
-bool service_has_standing(const struct service_readiness *readiness, unsigned bits);
-bool service_is_stranded(const struct service_readiness *readiness);
+bool state_has_standing(const struct state_readiness *readiness, unsigned bits);
+bool state_is_stranded(const struct state_readiness *readiness);
 /* Checks that a stranded node knows of no newer generation than its own, which may have leaked. `root` is
  * the hash of generation 0. UNAVAILABLE with *why. The caller must not hold keys_rotation_lock. */
-RC service_stranded_check(const struct service_shared *shared,
-                          const uint8_t root[static KEYS_HASH_BYTES], struct status *why);
+RC state_stranded_check(const struct state_shared *shared,
+                        const uint8_t root[static KEYS_HASH_BYTES], struct status *why);

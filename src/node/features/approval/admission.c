@@ -59,23 +59,23 @@ void admission_own_measurement(const struct admission *admission,
 }
 
 void admission_look(const struct admission *a, struct admission_view *out) {
-    const struct service_shared *shared = a->cfg.shared;
+    const struct state_shared *shared = a->cfg.shared;
     struct replica_state state;
     struct replica_now now;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     *out = (struct admission_view){ .voters = state.voter_set,
                                     .mono_ms = now.mono_ms,
                                     .unix_ms = now.unix_ms };
     memcpy(out->incarnation, state.incarnation, sizeof(out->incarnation));
     /* A node that lacks a generation must not accept records under an older one, which may have leaked. */
     out->is_complete = !span_is_zero((struct span){ state.secret_hash, KEYS_HASH_BYTES }) &&
-                       !service_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS);
+                       !state_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS);
     keys_generation_standing(shared->keys, state.secret_hash, now.mono_ms, &out->standing);
     out->is_serving = out->is_complete && state.in_service &&
                       span_is_zero((struct span){ state.hold, sizeof(state.hold) }) &&
-                      service_readiness_admits(shared->readiness);
+                      state_readiness_admits(shared->readiness);
 }
 
 /* ---- The roll ---- */
@@ -134,12 +134,12 @@ void admission_take_gifts(struct admission *admission, const uint8_t root[static
     if (admission == NULL) {
         return;
     }
-    const struct service_shared *shared = admission->cfg.shared;
+    const struct state_shared *shared = admission->cfg.shared;
     keys_generation_standing(shared->keys, root, clock_mono_ms(), &standing);
     while (take_gift(admission, &standing, &gift)) {
-        (void)service_lock_now(shared, &now);
+        (void)state_lock_now(shared, &now);
         replica_note_giver(shared->replica, root, &gift.state, &now);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
         for (size_t i = 0; i < gift.count; i++) {
             admission_add(admission, &gift.wallets[i], &standing, "giver");
         }

@@ -23,7 +23,7 @@
 struct admission; /* Opaque. */
 
 struct admission_cfg {
-    const struct service_shared *shared; /* This and `custodians` are borrowed until close. */
+    const struct state_shared *shared; /* This and `custodians` are borrowed until close. */
     const struct custodians *custodians;
     /* Returns what is known about a member, or with NULL about this node. Must not block. */
     void (*find_cb)(void *ctx, const struct wallet *wallet, struct approval_evidence *out);

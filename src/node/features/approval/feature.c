@@ -47,7 +47,7 @@ static RC init_cb(struct feature_env *env, void **state) {
 /* A starting node has admitted nobody, and finds the live members by their calls. */
 bool admission_prefers_caller(void *ctx, const struct wallet *wallet) {
     const struct feature_env *env = ctx;
-    return admission_of(env) == NULL || !service_readiness_allows(&env->readiness) ||
+    return admission_of(env) == NULL || !state_readiness_allows(&env->readiness) ||
            admission_knows(admission_of(env), wallet);
 }
 

@@ -15,7 +15,7 @@
 
 bool admission_can_agree(const struct admission *a, const struct admission_view *view,
                          struct status *why) {
-    const struct service_shared *shared = a->cfg.shared;
+    const struct state_shared *shared = a->cfg.shared;
     if (!view->is_serving) {
         status_set(why, STATUS_UNAVAILABLE, "this node does not serve data");
         return false;
@@ -23,31 +23,31 @@ bool admission_can_agree(const struct admission *a, const struct admission_view 
     if (!approval_may_decide(&view->standing, &view->voters, why)) {
         return false;
     }
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     bool can_agree = replica_can_agree(shared->replica, why);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return can_agree;
 }
 
 struct admission_proof admission_ask(const struct admission *a, const struct admission_view *view) {
-    const struct service_shared *shared = a->cfg.shared;
+    const struct state_shared *shared = a->cfg.shared;
     struct admission_proof proof = { 0 };
     memcpy(proof.incarnation, view->incarnation, sizeof(proof.incarnation));
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     proof.moment = replica_ask_absence(shared->replica);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     a->cfg.ask_members(a->cfg.ctx);
     return proof;
 }
 
 bool admission_is_proven(const struct admission *a, const struct admission_proof *proof) {
-    const struct service_shared *shared = a->cfg.shared;
+    const struct state_shared *shared = a->cfg.shared;
     struct replica_absence absence;
-    const struct store *store = service_kv_lock(shared->kv);
+    const struct store *store = state_store_lock(shared->kv);
     replica_prove_absence(shared->replica, proof->moment, &absence);
     bool is_same_store = span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES },
                                     (struct span){ proof->incarnation, STORE_WRITER_BYTES });
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return proof->moment != 0 && is_same_store && absence.is_proven;
 }
 

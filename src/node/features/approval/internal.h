@@ -68,7 +68,7 @@ struct approval_ledger admission_empty_ledger(const struct admission *a);
 RC admission_ledger_read(const struct admission *a, const struct admission_view *view,
                          struct admission_ledger *out);
 void admission_ledger_close(struct admission_ledger *ledger);
-/* Stores a decision. Returns the errors of service_own_write. */
+/* Stores a decision. Returns the errors of state_own_write. */
 RC admission_decision_write(const struct admission *a, const struct admission_view *view,
                             const struct approval_decision *decision, struct store_stamp *stamp);
 /* Returns true if the store has a record that admits the member. */

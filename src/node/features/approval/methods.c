@@ -36,11 +36,11 @@ static RC admit(struct method_call *m) {
                           METHOD_RETRY_AFTER_MS);
 }
 
-METHOD(ApprovalService_ListApprovals, ANYBODY, SERVING, NOTHING, RESUMABLE, service_list_approvals,
-       "list_approvals", .admit = admit, .wrong_state = &service_not_serving);
+METHOD(ApprovalService_ListApprovals, ANYBODY, SERVING, NOTHING, RESUMABLE, approval_list_decisions,
+       "list_approvals", .admit = admit, .wrong_state = &dispatch_not_serving);
 METHOD(ApprovalService_GetApprovalChallenge, ANYBODY, SERVING, NOTHING, RESUMABLE,
-       service_get_approval_challenge, "get_approval_challenge", .admit = admit,
-       .wrong_state = &service_not_serving);
+       approval_get_challenge, "get_approval_challenge", .admit = admit,
+       .wrong_state = &dispatch_not_serving);
 METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, SERVING, EFFECTS,
-               approval_check_custodian, RESUMABLE, service_submit_approval, "submit_approval",
-               .admit = admit, .wrong_state = &service_not_serving);
+               approval_check_custodian, RESUMABLE, approval_submit, "submit_approval",
+               .admit = admit, .wrong_state = &dispatch_not_serving);

@@ -24,7 +24,7 @@
 /* More than the listed custodians can make. */
 #define DECISION_COUNT_MAX 4096u
 
-_Static_assert(VALUE_BYTES <= SERVICE_OWN_VALUE_BYTES_MAX, "a decision fits");
+_Static_assert(VALUE_BYTES <= STATE_OWN_VALUE_BYTES_MAX, "a decision fits");
 
 /* ---- Keys ---- */
 
@@ -53,8 +53,8 @@ static RC write_member_key(const struct admission *a, const struct admission_vie
     return write_tag(a, view, "nova-kms:approval:member:1", wallet_span(wallet), key);
 }
 
-static struct service_own own_of(const struct admission *a, const struct admission_view *view) {
-    return (struct service_own){ a->cfg.shared, view->standing.root, view->unix_ms };
+static struct state_own own_of(const struct admission *a, const struct admission_view *view) {
+    return (struct state_own){ a->cfg.shared, view->standing.root, view->unix_ms };
 }
 
 /* ---- Decisions ---- */
@@ -76,24 +76,24 @@ RC admission_decision_write(const struct admission *a, const struct admission_vi
     TRY(write_value(a, view, decision, &value));
     /* The record of an approval expires with it. A withdrawal must stay. */
     uint64_t until_ms = decision->until_unix_s * 1000;
-    const struct service_own own = own_of(a, view);
-    const struct service_own_write write = {
+    const struct state_own own = own_of(a, view);
+    const struct state_own_write write = {
         .key = writer_span(&key),
         .value = writer_span(&value),
         .ttl_ms = until_ms > view->unix_ms ? until_ms - view->unix_ms : 0,
     };
-    return service_own_write(&own, &write, stamp);
+    return state_own_write(&own, &write, stamp);
 }
 
 /* Appends the record's decision to the ledger, unless the record has expired or is forged. */
 static RC read_decision(const struct admission *a, const struct admission_view *view,
                         struct span key, struct arena *arena, struct admission_ledger *ledger) {
-    const struct service_own own = own_of(a, view);
+    const struct state_own own = own_of(a, view);
     struct approval_decision *decision = &ledger->decisions[ledger->rules.count];
     uint8_t expected[VALUE_BYTES];
     struct writer w = { expected, 0, sizeof(expected) };
     struct span value = SPAN_EMPTY;
-    struct rc rc = service_own_get(&own, key, arena, &value);
+    struct rc rc = state_own_get(&own, key, arena, &value);
     if (rc.err == E_NOT_FOUND) {
         return OK;
     }
@@ -113,7 +113,7 @@ static RC read_decision(const struct admission *a, const struct admission_view *
 }
 
 static RC read_page(const struct admission *a, const struct admission_view *view,
-                    const struct service_kv_page *page, struct admission_ledger *ledger) {
+                    const struct state_store_page *page, struct admission_ledger *ledger) {
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, PAGE_BYTES_MAX);
     if (page->count == 0) {
@@ -138,13 +138,13 @@ static RC read_decisions(const struct admission *a, const struct admission_view 
     TRY(write_decision_prefix(a, view, &prefix));
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, (size_t)DECISION_COUNT_MAX * 1024);
-    struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
-                                      .prefix = writer_span(&prefix),
-                                      .now_unix_ms = view->unix_ms,
-                                      .limit = PAGE_COUNT };
+    struct state_store_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                       .prefix = writer_span(&prefix),
+                                       .now_unix_ms = view->unix_ms,
+                                       .limit = PAGE_COUNT };
     for (uint32_t i = 0; i < DECISION_COUNT_MAX / PAGE_COUNT; i++) {
-        struct service_kv_page page = { 0 };
-        TRY(service_kv_list(a->cfg.shared->kv, &range, &arena, &page));
+        struct state_store_page page = { 0 };
+        TRY(state_store_list(a->cfg.shared->kv, &range, &arena, &page));
         TRY(read_page(a, view, &page, ledger));
         if (!page.more) {
             return OK;
@@ -196,23 +196,23 @@ bool admission_is_recorded(const struct admission *a, const struct admission_vie
     uint8_t bytes[KEY_BYTES];
     struct writer key = { bytes, 0, sizeof(bytes) };
     return write_member_key(a, view, wallet, &key).err == E_OK &&
-           service_kv_holds(a->cfg.shared->kv, AUTH_APP_ID_CLUSTER, writer_span(&key),
-                            view->unix_ms);
+           state_store_holds(a->cfg.shared->kv, AUTH_APP_ID_CLUSTER, writer_span(&key),
+                             view->unix_ms);
 }
 
 void admission_record(const struct admission *a, const struct admission_view *view,
                       const struct wallet *wallet) {
     uint8_t bytes[KEY_BYTES];
     struct writer key = { bytes, 0, sizeof(bytes) };
-    const struct service_own own = own_of(a, view);
+    const struct state_own own = own_of(a, view);
     struct store_stamp stamp;
     if (!view->is_serving || admission_is_recorded(a, view, wallet)) {
         return;
     }
     struct rc rc = write_member_key(a, view, wallet, &key);
     if (rc.err == E_OK) {
-        const struct service_own_write write = { writer_span(&key), SPAN_LIT("1"), 0 };
-        rc = service_own_write(&own, &write, &stamp);
+        const struct state_own_write write = { writer_span(&key), SPAN_LIT("1"), 0 };
+        rc = state_own_write(&own, &write, &stamp);
     }
     if (rc.err != E_OK) {
         /* Event approval.record: The node could not store an admission. It retries every second. */

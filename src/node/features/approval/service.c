@@ -24,7 +24,7 @@
 /* One run of a method. */
 struct run {
     struct admission *admission;
-    struct service_call *call;
+    struct dispatch_call *call;
     struct admission_view view;
     struct admission_ledger ledger;
     uint32_t number; /* Of the custodian. */
@@ -36,38 +36,38 @@ static void run_close(struct run *run) {
     admission_ledger_close(&run->ledger);
 }
 
-static enum service_outcome fail(struct run *run, struct rc rc) {
+static enum dispatch_outcome fail(struct run *run, struct rc rc) {
     status_set(&run->call->why, STATUS_UNAVAILABLE, "the node cannot process approvals now: %s",
                err_text(rc.err));
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* ---- Reading ---- */
 
-static enum service_outcome read_ledger(struct run *run) {
+static enum dispatch_outcome read_ledger(struct run *run) {
     admission_look(run->admission, &run->view);
     if (!admission_can_agree(run->admission, &run->view, &run->call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     struct rc rc = admission_ledger_read(run->admission, &run->view, &run->ledger);
-    return rc.err == E_OK ? SERVICE_ANSWERED : fail(run, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : fail(run, rc);
 }
 
-static enum service_outcome read_acceptances(struct run *run) {
+static enum dispatch_outcome read_acceptances(struct run *run) {
     struct rc rc = admission_acceptances_read(run->admission, &run->view, &run->ledger);
-    return rc.err == E_OK ? SERVICE_ANSWERED : fail(run, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : fail(run, rc);
 }
 
 /* Like read_ledger, but first waits until the store has every acknowledged decision. Acceptances are local, and
  * need no wait. */
-static enum service_outcome read_latest(struct run *run) {
-    struct service_call *call = run->call;
+static enum dispatch_outcome read_latest(struct run *run) {
+    struct dispatch_call *call = run->call;
     admission_look(run->admission, &run->view);
     if (run->is_backup) {
         return read_acceptances(run);
     }
     if (!admission_can_agree(run->admission, &run->view, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     struct admission_proof proof = { .moment = call->absence_moment };
     memcpy(proof.incarnation, run->view.incarnation, sizeof(proof.incarnation));
@@ -81,10 +81,10 @@ static enum service_outcome read_latest(struct run *run) {
     if (call->is_unproven) {
         status_set(&call->why, STATUS_UNAVAILABLE,
                    "a majority of the voters did not respond in time");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    call->awaited = SERVICE_AWAITS_ABSENCE;
-    return SERVICE_WAITS;
+    call->awaited = DISPATCH_AWAITS_ABSENCE;
+    return DISPATCH_WAITS;
 }
 
 /* ---- Responses ---- */
@@ -191,19 +191,19 @@ static RC list_out(const struct run *run, Novakms__V1__ListApprovalsResponse *ou
     return list_waiting_out(run, out);
 }
 
-enum service_outcome service_list_approvals(struct service_worker *worker,
-                                            struct service_call *call,
-                                            const Novakms__V1__ListApprovalsRequest *in,
-                                            Novakms__V1__ListApprovalsResponse *out) {
+enum dispatch_outcome approval_list_decisions(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__ListApprovalsRequest *in,
+                                              Novakms__V1__ListApprovalsResponse *out) {
     (void)worker;
     AUTO(run_close)
     struct run run = { .admission = call->state, .call = call, .is_backup = in->backups != 0 };
-    enum service_outcome outcome = read_latest(&run);
-    if (outcome != SERVICE_ANSWERED) {
+    enum dispatch_outcome outcome = read_latest(&run);
+    if (outcome != DISPATCH_ANSWERED) {
         return outcome;
     }
     struct rc rc = list_out(&run, out);
-    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : fail(&run, rc);
 }
 
 /* ---- Challenges ---- */
@@ -229,7 +229,7 @@ static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in
                         struct status *why) {
     run->is_backup = in != NULL && in->backup_hash.len > 0;
     const struct span subject =
-        in == NULL ? SPAN_EMPTY : service_span(run->is_backup ? in->backup_hash : in->measurement);
+        in == NULL ? SPAN_EMPTY : dispatch_span(run->is_backup ? in->backup_hash : in->measurement);
     if (in == NULL || subject.len != APPROVAL_MEASUREMENT_BYTES || span_is_zero(subject)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "%s: must have %d bytes, not all zero",
                    run->is_backup ? "backup_hash" : "measurement", APPROVAL_MEASUREMENT_BYTES);
@@ -311,21 +311,21 @@ static RC challenge_out(struct run *run, Novakms__V1__GetApprovalChallengeRespon
     return seal_challenge(run, writer_span(&ticket), &out->challenge);
 }
 
-enum service_outcome
-service_get_approval_challenge(struct service_worker *worker, struct service_call *call,
-                               const Novakms__V1__GetApprovalChallengeRequest *in,
-                               Novakms__V1__GetApprovalChallengeResponse *out) {
+enum dispatch_outcome approval_get_challenge(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const Novakms__V1__GetApprovalChallengeRequest *in,
+                                             Novakms__V1__GetApprovalChallengeResponse *out) {
     (void)worker;
     AUTO(run_close) struct run run = { .admission = call->state, .call = call };
     if (!decision_in(&run, in->decision, &call->why) || !check_until(&run)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    enum service_outcome outcome = read_latest(&run);
-    if (outcome != SERVICE_ANSWERED) {
+    enum dispatch_outcome outcome = read_latest(&run);
+    if (outcome != DISPATCH_ANSWERED) {
         return outcome;
     }
     struct rc rc = challenge_out(&run, out);
-    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : fail(&run, rc);
 }
 
 /* ---- Decisions ---- */
@@ -382,15 +382,15 @@ static void log_decision(const struct run *run) {
 }
 
 /* Uses the view for which the response was verified. */
-static enum service_outcome store_decision(struct run *run) {
-    struct service_call *call = run->call;
+static enum dispatch_outcome store_decision(struct run *run) {
+    struct dispatch_call *call = run->call;
     struct store_stamp stamp = STORE_STAMP_NONE;
     struct rc rc = admission_ledger_read(run->admission, &run->view, &run->ledger);
     if (rc.err != E_OK) {
         return fail(run, rc);
     }
     if (!approval_may_add(&run->ledger.rules, &run->decision, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     rc = admission_decision_write(run->admission, &run->view, &run->decision, &stamp);
     if (rc.err != E_OK) {
@@ -398,19 +398,19 @@ static enum service_outcome store_decision(struct run *run) {
     }
     log_decision(run);
     call->written =
-        (struct service_written){ .count = 1,
-                                  .stamp = stamp,
-                                  .durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM,
-                                  .at_ms = run->view.mono_ms };
-    return SERVICE_ANSWERED;
+        (struct state_written){ .count = 1,
+                                .stamp = stamp,
+                                .durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM,
+                                .at_ms = run->view.mono_ms };
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome store_acceptance(struct run *run) {
+static enum dispatch_outcome store_acceptance(struct run *run) {
     const struct approval_decision *d = &run->decision;
     char hash[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
     const struct rc rc = admission_acceptance_add(run->admission, &run->view, d, &run->call->why);
     if (rc.err != E_OK) {
-        return rc.err == E_DENIED ? SERVICE_FAILED : fail(run, rc);
+        return rc.err == E_DENIED ? DISPATCH_FAILED : fail(run, rc);
     }
     hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, hash);
     /* Event approval.backup: A custodian accepted a backup on this node. See
@@ -423,47 +423,46 @@ static enum service_outcome store_acceptance(struct run *run) {
     return read_acceptances(run);
 }
 
-static enum service_outcome await_majority(const struct service_shared *shared,
-                                           struct service_call *call) {
-    const struct store *store = service_kv_lock(shared->kv);
+static enum dispatch_outcome await_majority(const struct state_shared *shared,
+                                            struct dispatch_call *call) {
+    const struct store *store = state_store_lock(shared->kv);
     bool is_durable =
-        service_is_durable(shared->replica, store, &call->written, &call->written.ack_count);
-    service_kv_unlock(shared->kv, false);
+        state_is_durable(shared->replica, store, &call->written, &call->written.ack_count);
+    state_store_unlock(shared->kv, false);
     if (is_durable) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (call->is_over) {
         status_set(&call->why, STATUS_UNKNOWN,
                    "a majority of the voters did not confirm the decision in time; repeat it");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    call->awaited = SERVICE_AWAITS_ACKS;
-    return SERVICE_WAITS;
+    call->awaited = DISPATCH_AWAITS_ACKS;
+    return DISPATCH_WAITS;
 }
 
-static enum service_outcome replicate_decision(const struct service_shared *shared,
-                                               struct run *run) {
-    if (run->call->written.count == 0 && store_decision(run) != SERVICE_ANSWERED) {
-        return SERVICE_FAILED;
+static enum dispatch_outcome replicate_decision(const struct state_shared *shared,
+                                                struct run *run) {
+    if (run->call->written.count == 0 && store_decision(run) != DISPATCH_ANSWERED) {
+        return DISPATCH_FAILED;
     }
-    const enum service_outcome outcome = await_majority(shared, run->call);
-    return outcome == SERVICE_ANSWERED ? read_ledger(run) : outcome;
+    const enum dispatch_outcome outcome = await_majority(shared, run->call);
+    return outcome == DISPATCH_ANSWERED ? read_ledger(run) : outcome;
 }
 
-enum service_outcome service_submit_approval(struct service_worker *worker,
-                                             struct service_call *call,
-                                             const Novakms__V1__SubmitApprovalRequest *in,
-                                             Novakms__V1__SubmitApprovalResponse *out) {
+enum dispatch_outcome approval_submit(struct dispatch_worker *worker, struct dispatch_call *call,
+                                      const Novakms__V1__SubmitApprovalRequest *in,
+                                      Novakms__V1__SubmitApprovalResponse *out) {
     (void)in;
     AUTO(run_close) struct run run = *(const struct run *)call->state;
     struct approval_tally tally;
     run.call = call;
-    const enum service_outcome outcome =
+    const enum dispatch_outcome outcome =
         run.is_backup ? store_acceptance(&run) : replicate_decision(worker->shared, &run);
-    if (outcome != SERVICE_ANSWERED) {
+    if (outcome != DISPATCH_ANSWERED) {
         return outcome;
     }
     approval_count(&run.ledger.rules, run.decision.measurement, &tally);
     struct rc rc = approval_out(&run, &tally, &out->approval);
-    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : fail(&run, rc);
 }

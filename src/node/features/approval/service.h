@@ -6,9 +6,9 @@
 
 #include "dispatch/method.h"
 
-SERVICE_HANDLER(list_approvals, ListApprovalsRequest, ListApprovalsResponse);
-SERVICE_HANDLER(get_approval_challenge, GetApprovalChallengeRequest, GetApprovalChallengeResponse);
-SERVICE_HANDLER(submit_approval, SubmitApprovalRequest, SubmitApprovalResponse);
+DISPATCH_HANDLER(approval_list_decisions, ListApprovalsRequest, ListApprovalsResponse);
+DISPATCH_HANDLER(approval_get_challenge, GetApprovalChallengeRequest, GetApprovalChallengeResponse);
+DISPATCH_HANDLER(approval_submit, SubmitApprovalRequest, SubmitApprovalResponse);
 
 /* Verifies the custodian's response, and leaves the decision in m->state. */
 RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitApprovalRequest *in);

@@ -17,7 +17,7 @@ static const struct status out_of_memory = {
 /* Shared by a call and its order. Whichever ends last frees it. */
 struct waiting {
     atomic_uint owner_count;
-    struct service_worker_cfg worker;
+    struct dispatch_worker_cfg worker;
     struct rpc_call *call; /* NULL once the call has ended. Only the worker uses it. */
     Novakms__V1__GetAttestationResponse_Closure closure;
     struct status error;
@@ -75,14 +75,14 @@ static void done_cb(void *ctx, const struct attest_order *order, struct span doc
 static void order_document(const struct method_call *m, ProtobufCBinaryData nonce,
                            Novakms__V1__GetAttestationResponse_Closure closure,
                            struct rpc_call *call) {
-    const struct service_caller *caller = rpc_call_context(call); /* NULL without a certificate. */
+    const struct dispatch_caller *caller = rpc_call_context(call); /* NULL without a certificate. */
     struct waiting *waiting = calloc(1, sizeof(*waiting));
     if (waiting == NULL) {
         rpc_call_fail(call, &out_of_memory, NULL);
         return;
     }
     atomic_init(&waiting->owner_count, 2);
-    waiting->worker = service_kms_waits(m->env->workers[m->worker_idx].kms)->cfg.worker;
+    waiting->worker = dispatch_runner_waits(m->env->workers[m->worker_idx].kms)->cfg.worker;
     waiting->call = call;
     waiting->closure = closure;
     struct attest_order order = { .nonce_len = nonce.len, .done_cb = done_cb, .ctx = waiting };

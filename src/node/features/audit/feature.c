@@ -17,7 +17,7 @@
 
 /* One worker's part of a flush. */
 struct flush {
-    struct service_kms *kms;
+    struct dispatch_runner *kms;
     atomic_bool is_pending;
 };
 
@@ -35,11 +35,11 @@ struct node_audit {
 /* ---- On a worker ---- */
 
 static void collect_new(void *kms) {
-    service_kms_collect_audit(kms, false);
+    dispatch_runner_collect_audit(kms, false);
 }
 
 static void collect_all(void *kms) {
-    service_kms_collect_audit(kms, true);
+    dispatch_runner_collect_audit(kms, true);
 }
 
 static void collect_last(void *arg) {
@@ -80,11 +80,11 @@ static void watch_voters(struct node_audit *audit) {
     struct replica_now now;
     struct replica_state state;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    const struct store *store = service_lock_now(&env->shared, &now);
+    const struct store *store = state_lock_now(&env->shared, &now);
     replica_own_state(env->shared.replica, store, &now, &state);
     const uint64_t loss_number = replica_loss_number(env->shared.replica);
     const bool is_held = replica_is_held(env->shared.replica, hold);
-    service_kv_unlock(env->shared.kv, false);
+    state_store_unlock(env->shared.kv, false);
     if (state.voter_set.count > 0) {
         watch_majority(audit, loss_number, is_held);
         note_missing(env, &audit->voters, &state.voter_set, AUDIT_VOTER_REMOVED);

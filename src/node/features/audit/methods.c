@@ -4,14 +4,13 @@
 #include "dispatch/values.h"
 #include "features/audit/service.h"
 
-static enum service_outcome read_audit(const struct service_worker *worker,
-                                       struct service_call *call,
-                                       const Novakms__V1__ReadAuditRequest *in,
-                                       Novakms__V1__ReadAuditResponse *out) {
+static enum dispatch_outcome read_audit(const struct dispatch_worker *worker,
+                                        struct dispatch_call *call,
+                                        const Novakms__V1__ReadAuditRequest *in,
+                                        Novakms__V1__ReadAuditResponse *out) {
     /* The registry has no app 0, which would be KMSRegistry's owner here. */
-    return call->caller->app_id == 0
-               ? service_fail_internal(call, ERR(DENIED))
-               : service_read_audit(worker, call, worker->env->status, in, out);
+    return call->caller->app_id == 0 ? dispatch_fail_internal(call, ERR(DENIED))
+                                     : audit_read_log(worker, call, worker->env->status, in, out);
 }
 
 static RC claim_read_audit(struct method_call *m, const Novakms__V1__OwnerReadAuditRequest *in) {
@@ -19,13 +18,13 @@ static RC claim_read_audit(struct method_call *m, const Novakms__V1__OwnerReadAu
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_read_audit(const struct service_worker *worker,
-                                             struct service_call *call,
-                                             const Novakms__V1__OwnerReadAuditRequest *in,
-                                             Novakms__V1__ReadAuditResponse *out) {
+static enum dispatch_outcome owner_read_audit(const struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__OwnerReadAuditRequest *in,
+                                              Novakms__V1__ReadAuditResponse *out) {
     static const Novakms__V1__ReadAuditRequest empty = NOVAKMS__V1__READ_AUDIT_REQUEST__INIT;
-    return service_read_audit(worker, call, worker->env->status,
-                              in->request == NULL ? &empty : in->request, out);
+    return audit_read_log(worker, call, worker->env->status,
+                          in->request == NULL ? &empty : in->request, out);
 }
 
 static const struct method_signing delegable = { .scope = PERMISSION_AUDIT, .lifts_limits = true };

@@ -9,12 +9,12 @@
 #include "store/audit.h"
 
 void http_write_audit(const struct feature_report *report, struct http_text *body) {
-    const struct service_shared *shared = report->shared;
+    const struct state_shared *shared = report->shared;
     struct audit_stats stats;
     struct store_stats stored;
     audit_stats(shared->audit, &stats);
-    store_app_stats(service_kv_lock(shared->kv), STORE_AUDIT_ID, &stored);
-    service_kv_unlock(shared->kv, false);
+    store_app_stats(state_store_lock(shared->kv), STORE_AUDIT_ID, &stored);
+    state_store_unlock(shared->kv, false);
     const struct http_sample samples[] = {
         { "audit_events_total", "counter", "Events that this node has written to the audit log.",
           stats.written_count },

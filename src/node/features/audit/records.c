@@ -51,17 +51,17 @@ static RC describe(const struct store_record *record, struct audit_listed *out) 
 }
 
 static void list_step(struct audit_walk *walk) {
-    struct store_record records[SERVICE_KV_LIST_STEP];
+    struct store_record records[STATE_STORE_LIST_STEP];
     struct store_page page = { 0 };
     const struct span after = audit_key_span(&walk->after);
     const struct store_range range = { .app_id = STORE_AUDIT_ID,
                                        .prefix = walk->prefix,
                                        .after = span_is_zero(after) ? SPAN_EMPTY : after,
                                        .now_unix_ms = walk->now_unix_ms,
-                                       .limit = SERVICE_KV_LIST_STEP };
+                                       .limit = STATE_STORE_LIST_STEP };
     walk->idx = 0;
     walk->count = 0;
-    struct rc rc = store_list(service_kv_lock(walk->kv), &range, records, &page);
+    struct rc rc = store_list(state_store_lock(walk->kv), &range, records, &page);
     for (size_t i = 0; rc.err == E_OK && i < page.count; i++) {
         walk->count += describe(&records[i], &walk->listed[walk->count]).err == E_OK ? 1 : 0;
     }
@@ -69,7 +69,7 @@ static void list_step(struct audit_walk *walk) {
     if (!walk->is_last) {
         memcpy(walk->after.bytes, page.next_after.ptr, AUDIT_KEY_BYTES);
     }
-    service_kv_unlock(walk->kv, false);
+    state_store_unlock(walk->kv, false);
 }
 
 const struct audit_listed *audit_walk_next(struct audit_walk *walk) {
@@ -81,14 +81,14 @@ const struct audit_listed *audit_walk_next(struct audit_walk *walk) {
 
 /* ---- Cryptography ---- */
 
-RC audit_keys_init(struct audit_keys *keys, const struct service_shared *shared,
+RC audit_keys_init(struct audit_keys *keys, const struct state_shared *shared,
                    const uint8_t root[static KEYS_HASH_BYTES]) {
     uint8_t hash[KEYS_HASH_BYTES] = { 0 };
     AUTO(kdf_app_close) struct kdf_app zero = { 0 };
     *keys = (struct audit_keys){ .shared = shared,
                                  .generation = keys_generation_newest(shared->keys, root) };
     memcpy(keys->root, root, sizeof(keys->root));
-    TRY(service_own_key(shared->keys, root, STORE_AUDIT_ID, &keys->data_key));
+    TRY(state_own_key(shared->keys, root, STORE_AUDIT_ID, &keys->data_key));
     ENSURE(keys_generation_hash(shared->keys, root, keys->generation, hash), NOT_FOUND);
     TRY(keys_ring_derive(shared->keys, hash, 0, &zero));
     return named_key_derive_signer(&zero, keys->generation, &keys->signer);
@@ -112,10 +112,10 @@ RC audit_keys_sign(const struct audit_keys *keys, struct span text, struct eth_s
 
 RC audit_record_read(const struct audit_keys *keys, const struct audit_key *key,
                      uint64_t now_unix_ms, struct arena *arena, struct audit_segment *out) {
-    const struct service_seal seal = { &keys->data_key, STORE_AUDIT_ID, audit_key_span(key) };
+    const struct state_seal seal = { &keys->data_key, STORE_AUDIT_ID, audit_key_span(key) };
     struct span plain = SPAN_EMPTY;
     *out = (struct audit_segment){ 0 };
-    TRY(service_own_read(keys->shared->kv, &seal, now_unix_ms, arena, &plain));
+    TRY(state_own_read(keys->shared->kv, &seal, now_unix_ms, arena, &plain));
     struct reader r = { plain.ptr, plain.len };
     return audit_segment_read(&r, out);
 }

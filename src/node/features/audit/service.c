@@ -60,7 +60,7 @@ static RC check_request(const Novakms__V1__ReadAuditRequest *in, uint64_t reader
     return OK;
 }
 
-static RC read_request(struct paging *p, const struct service_call *call,
+static RC read_request(struct paging *p, const struct dispatch_call *call,
                        const Novakms__V1__ReadAuditRequest *in, struct status *why) {
     struct audit_summary *summary = &p->summary;
     struct writer prefix = { p->prefix, 0, sizeof(p->prefix) };
@@ -69,9 +69,9 @@ static RC read_request(struct paging *p, const struct service_call *call,
     summary->filter =
         (struct audit_filter){ summary->reader_app_id != 0 ? summary->reader_app_id : in->app_id,
                                in->since_unix_ms, in->until_unix_ms, span_str(in->kinds) };
-    summary->after = service_span(in->after);
+    summary->after = dispatch_span(in->after);
     summary->unix_ms = call->now_unix_ms;
-    TRY(span_copy(service_span(in->read_id), summary->read_id, sizeof(summary->read_id)));
+    TRY(span_copy(dispatch_span(in->read_id), summary->read_id, sizeof(summary->read_id)));
     TRY(summary->filter.app_id == 0 ? OK : write_u64(&prefix, summary->filter.app_id));
     p->walk.prefix = writer_span(&prefix);
     p->walk.now_unix_ms = call->now_unix_ms;
@@ -83,17 +83,17 @@ static RC read_request(struct paging *p, const struct service_call *call,
 }
 
 /* Sets the position, and root to the hash of the store's master secret. */
-static RC read_node(struct paging *p, const struct service_shared *shared,
-                    struct span changed_after, uint8_t root[static KEYS_HASH_BYTES]) {
+static RC read_node(struct paging *p, const struct state_shared *shared, struct span changed_after,
+                    uint8_t root[static KEYS_HASH_BYTES]) {
     struct replica_now now;
     struct replica_state state;
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     const uint64_t last = store_log_last(store);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     memcpy(root, state.secret_hash, KEYS_HASH_BYTES);
     p->walk.kv = shared->kv;
-    p->skew_ms = service_kv_cfg(shared->kv)->clock_skew_ms;
+    p->skew_ms = state_store_cfg(shared->kv)->clock_skew_ms;
     p->summary.domain = (struct audit_domain){ shared->chain_id, shared->kms_registry };
     const struct span incarnation = { state.incarnation, STORE_WRITER_BYTES };
     p->summary.is_partial = span_has_prefix(changed_after, incarnation);
@@ -191,7 +191,7 @@ static RC add_segments(struct paging *p) {
     }
     p->summary.heads = writer_span(&p->heads);
     /* After the segments, because a gap is recorded before its segments are deleted. */
-    const struct service_own own = { p->keys->shared, p->keys->root, p->walk.now_unix_ms };
+    const struct state_own own = { p->keys->shared, p->keys->root, p->walk.now_unix_ms };
     TRY(audit_gaps_list(&own, p->summary.filter.app_id, &p->signers));
     p->summary.signers = writer_span(&p->signers);
     return OK;
@@ -214,7 +214,7 @@ static RC sign_page(const struct paging *p, struct arena *arena, ProtobufCBinary
     return OK;
 }
 
-static RC read_page(const struct service_shared *shared, struct service_call *call,
+static RC read_page(const struct state_shared *shared, struct dispatch_call *call,
                     struct wallet node, const Novakms__V1__ReadAuditRequest *in,
                     Novakms__V1__ReadAuditResponse *out) {
     AUTO(audit_keys_close) struct audit_keys keys = { 0 };
@@ -224,27 +224,27 @@ static RC read_page(const struct service_shared *shared, struct service_call *ca
     memset(p, 0, offsetof(struct paging, signer_bytes));
     p->summary.node = node;
     TRY(read_request(p, call, in, &call->why));
-    TRY(read_node(p, shared, service_span(in->changed_after), root));
+    TRY(read_node(p, shared, dispatch_span(in->changed_after), root));
     TRY(audit_keys_init(&keys, shared, root));
     p->keys = &keys;
     struct rc rc = add_segments(p);
     rc = rc.err == E_OK ? sign_page(p, call->arena, &out->page) : rc;
     p->keys = NULL;
-    out->next = service_bytes(p->summary.next);
+    out->next = dispatch_bytes(p->summary.next);
     out->position = (ProtobufCBinaryData){ sizeof(p->position), p->position };
     return rc;
 }
 
-enum service_outcome service_read_audit(const struct service_worker *worker,
-                                        struct service_call *call, struct service_status *status,
-                                        const Novakms__V1__ReadAuditRequest *in,
-                                        Novakms__V1__ReadAuditResponse *out) {
-    SERVICE_TRY(service_take_turn(worker, call));
-    struct rc rc = read_page(worker->shared, call, service_status_wallet(status), in, out);
+enum dispatch_outcome audit_read_log(const struct dispatch_worker *worker,
+                                     struct dispatch_call *call, struct state_status *status,
+                                     const Novakms__V1__ReadAuditRequest *in,
+                                     Novakms__V1__ReadAuditResponse *out) {
+    DISPATCH_TRY(dispatch_take_turn(worker, call));
+    struct rc rc = read_page(worker->shared, call, state_status_wallet(status), in, out);
     if (rc.err != E_OK) {
-        return rc.err == E_INVALID || rc.err == E_DENIED ? SERVICE_FAILED
-                                                         : service_fail_internal(call, rc);
+        return rc.err == E_INVALID || rc.err == E_DENIED ? DISPATCH_FAILED
+                                                         : dispatch_fail_internal(call, rc);
     }
-    service_audit_use(worker, call, AUDIT_LOG_READ, SPAN_EMPTY, 0);
-    return SERVICE_ANSWERED;
+    dispatch_audit_use(worker, call, AUDIT_LOG_READ, SPAN_EMPTY, 0);
+    return DISPATCH_ANSWERED;
 }

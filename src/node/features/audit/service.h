@@ -8,7 +8,7 @@
 #include "state/status.h"
 
 /* Returns a page for call->caller->app_id, where 0 is KMSRegistry's owner. The caller has authorized the call. */
-enum service_outcome service_read_audit(const struct service_worker *worker,
-                                        struct service_call *call, struct service_status *status,
-                                        const Novakms__V1__ReadAuditRequest *in,
-                                        Novakms__V1__ReadAuditResponse *out);
+enum dispatch_outcome audit_read_log(const struct dispatch_worker *worker,
+                                     struct dispatch_call *call, struct state_status *status,
+                                     const Novakms__V1__ReadAuditRequest *in,
+                                     Novakms__V1__ReadAuditResponse *out);

@@ -36,16 +36,16 @@ struct round {
 /* Returns false if the node must not write. A node that awaits a restore keeps its version vector empty, so that
  * a member that returns with the data does not have to reset it (docs/reference/replication.md, R1). */
 static bool begin_round(struct audit_writer *writer, struct round *out) {
-    const struct service_shared *shared = writer->cfg.shared;
+    const struct state_shared *shared = writer->cfg.shared;
     struct replica_now now;
     struct replica_state state;
     struct store_stats stats;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    const struct store *store = service_lock_now(shared, &now);
+    const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     const bool is_empty = replica_is_held(shared->replica, hold) && store_knows_nothing(store);
     store_app_stats(store, STORE_AUDIT_ID, &stats);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     *out = (struct round){ .writer = writer,
                            .now_unix_ms = now.unix_ms,
                            .stored_bytes = stats.bytes,
@@ -53,24 +53,24 @@ static bool begin_round(struct audit_writer *writer, struct round *out) {
     memcpy(out->root, state.secret_hash, sizeof(out->root));
     memcpy(out->incarnation, state.incarnation, sizeof(out->incarnation));
     return state.in_service && !is_empty &&
-           !service_readiness_is_closed(shared->readiness, READINESS_CHECK_CLOCK);
+           !state_readiness_is_closed(shared->readiness, READINESS_CHECK_CLOCK);
 }
 
 /* Puts, or deletes if there is no ciphertext. AGAIN if the store is no longer the round's. */
 static RC change(const struct round *round, struct store_write write) {
-    struct service_kv *kv = round->writer->cfg.shared->kv;
+    struct state_store *kv = round->writer->cfg.shared->kv;
     struct store_written written;
     write.app_id = STORE_AUDIT_ID;
     write.now_unix_ms = round->now_unix_ms;
     write.was_here = true;
-    struct store *store = service_kv_lock(kv);
+    struct store *store = state_store_lock(kv);
     struct rc rc = ERR(AGAIN);
     if (span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES },
                    (struct span){ round->incarnation, STORE_WRITER_BYTES })) {
         rc = write.ciphertext.len > 0 ? store_put(store, &write, &written)
                                       : store_delete(store, &write, &written);
     }
-    service_kv_unlock(kv, rc.err == E_OK && round->notifies);
+    state_store_unlock(kv, rc.err == E_OK && round->notifies);
     return rc;
 }
 
@@ -191,7 +191,7 @@ static RC store_draft(struct draft *draft) {
     char text[AUDIT_TEXT_BYTES];
     segment->head.end = draft->tail.event_count;
     memcpy(segment->head.hash, draft->tail.hash, SHA256_BYTES);
-    segment->node = service_status_wallet(cfg->status);
+    segment->node = state_status_wallet(cfg->status);
     segment->generation = draft->keys->generation;
     segment->entries = writer_span(&draft->entries);
     TRY(audit_keys_sign(draft->keys, audit_segment_text(segment, &domain, text),
@@ -199,16 +199,15 @@ static RC store_draft(struct draft *draft) {
     struct writer plain = { draft->scratch, 0, AUDIT_SEGMENT_BYTES_MAX };
     TRY(audit_segment_write(&plain, segment));
     const struct audit_key key = audit_key_of(&segment->head, draft->tail.segment_unix_ms);
-    const struct service_seal seal = { &draft->keys->data_key, STORE_AUDIT_ID,
-                                       audit_key_span(&key) };
-    uint8_t *ciphertext = arena_take(&draft->arena, plain.len + SERVICE_SEAL_BYTES);
+    const struct state_seal seal = { &draft->keys->data_key, STORE_AUDIT_ID, audit_key_span(&key) };
+    uint8_t *ciphertext = arena_take(&draft->arena, plain.len + STATE_SEAL_BYTES);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
-    TRY(service_seal_encrypt(&seal, writer_span(&plain), ciphertext));
-    return change(draft->round, (struct store_write){
-                                    .key = seal.key,
-                                    .ciphertext = { ciphertext, plain.len + SERVICE_SEAL_BYTES },
-                                    .ttl_ms = ttl_ms_of(segment->head.lane) });
+    TRY(state_seal_encrypt(&seal, writer_span(&plain), ciphertext));
+    return change(draft->round,
+                  (struct store_write){ .key = seal.key,
+                                        .ciphertext = { ciphertext, plain.len + STATE_SEAL_BYTES },
+                                        .ttl_ms = ttl_ms_of(segment->head.lane) });
 }
 
 /* Nothing fits in the draft: closes its segment, or else gives up the first event. That takes a MAX_VALUE_SIZE
@@ -329,8 +328,8 @@ static struct pool *pool_of(struct trim *trim, const struct audit_listed *member
 /* Each node has its own record, because a concurrent write could replace a later time with an earlier one. */
 static RC note_gap(const struct round *round, struct audit_gap gap, uint64_t ttl_ms) {
     const struct audit_writer_cfg *cfg = &round->writer->cfg;
-    const struct service_own own = { cfg->shared, round->root, round->now_unix_ms };
-    const struct wallet node = service_status_wallet(cfg->status);
+    const struct state_own own = { cfg->shared, round->root, round->now_unix_ms };
+    const struct wallet node = state_status_wallet(cfg->status);
     struct reader r = { node.bytes, sizeof(node.bytes) };
     uint64_t id = 0;
     TRY(read_u64(&r, &id));
@@ -432,7 +431,7 @@ bool audit_writer_note_majority(struct audit_writer *writer, uint64_t loss_numbe
     if (!begin_round(writer, &round)) {
         return false;
     }
-    const struct service_own own = { writer->cfg.shared, round.root, round.now_unix_ms };
+    const struct state_own own = { writer->cfg.shared, round.root, round.now_unix_ms };
     return audit_gaps_note_majority(&own, loss_number).err == E_OK;
 }
 

@@ -16,8 +16,8 @@
 #include "state/status.h"
 
 struct audit_writer_cfg {
-    const struct service_shared *shared; /* Borrowed, like status. shared->audit is not NULL. */
-    struct service_status *status;
+    const struct state_shared *shared; /* Borrowed, like status. shared->audit is not NULL. */
+    struct state_status *status;
     uint64_t bytes_max; /* The budget of all streams together. */
 };
 

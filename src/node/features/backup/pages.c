@@ -9,25 +9,24 @@
 
 #define LINE_BYTES 160
 
-struct service_last_backup http_last_backup(const struct service_shared *shared,
-                                            const struct service_snapshot *now) {
-    const struct service_own own = { shared, now->master_hash, now->unix_ms };
-    return service_last_backup_read(&own);
+struct backup_last http_last_backup(const struct state_shared *shared,
+                                    const struct state_snapshot *now) {
+    const struct state_own own = { shared, now->master_hash, now->unix_ms };
+    return backup_last_read(&own);
 }
 
 /* Another node's clock dated the backup, and may be ahead. */
-static uint64_t age_ms(const struct service_last_backup *last, uint64_t now_unix_ms) {
+static uint64_t age_ms(const struct backup_last *last, uint64_t now_unix_ms) {
     return now_unix_ms > last->unix_ms ? now_unix_ms - last->unix_ms : 0;
 }
 
 void http_write_backup(const struct feature_report *report, struct http_text *body) {
-    const struct service_last_backup last = http_last_backup(report->shared, report->now);
-    const struct service_own own = { report->shared, report->now->master_hash,
-                                     report->now->unix_ms };
+    const struct backup_last last = http_last_backup(report->shared, report->now);
+    const struct state_own own = { report->shared, report->now->master_hash, report->now->unix_ms };
     const struct http_sample samples[] = {
         { "backup_predates_restore", "gauge",
           "Whether the cluster has been restored since its last complete backup.",
-          service_last_backup_predates_restore(&own) },
+          backup_last_predates_restore(&own) },
         { "backup_timestamp_seconds", "gauge",
           "Unix time of the cluster's last complete backup; 0 if there has been none.",
           last.unix_ms / 1000 },
@@ -41,7 +40,7 @@ void http_write_backup(const struct feature_report *report, struct http_text *bo
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
 }
 
-const char *http_backup_line(const struct service_last_backup *last, uint64_t now_unix_ms,
+const char *http_backup_line(const struct backup_last *last, uint64_t now_unix_ms,
                              struct arena *arena) {
     char line[LINE_BYTES];
     uint64_t until_s = last->permission_until_unix_s;

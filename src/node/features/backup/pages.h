@@ -8,10 +8,10 @@
 #include "state/status.h"
 
 /* Reads the replicated record as this node has it. */
-struct service_last_backup http_last_backup(const struct service_shared *shared,
-                                            const struct service_snapshot *now);
+struct backup_last http_last_backup(const struct state_shared *shared,
+                                    const struct state_snapshot *now);
 /* Appends the metrics. */
 void http_write_backup(const struct feature_report *report, struct http_text *body);
 /* Returns one line of HTML, in the arena. */
-const char *http_backup_line(const struct service_last_backup *last, uint64_t now_unix_ms,
+const char *http_backup_line(const struct backup_last *last, uint64_t now_unix_ms,
                              struct arena *arena);

@@ -37,41 +37,41 @@
 /* ---- Tasks ---- */
 
 static void close_task(struct restore_task *task) {
-    if (task->is_open && service_agreement_is_open(task->call.agreements)) {
-        service_agreement_collect(task->worker.shared, &task->arena, task->call.agreements,
-                                  &task->call.written);
+    if (task->is_open && dispatch_agreement_is_open(task->call.agreements)) {
+        dispatch_agreement_collect(task->worker.shared, &task->arena, task->call.agreements,
+                                   &task->call.written);
     }
     arena_close(&task->arena);
     task->is_open = false;
 }
 
 static void open_task(struct restore_task *task, uint64_t app_id) {
-    const struct service_shared *shared = task->worker.shared;
+    const struct state_shared *shared = task->worker.shared;
     arena_init(&task->arena, 16 * (shared->value_bytes_max + (size_t)65536));
     task->caller.app_id = app_id;
-    task->call = (struct service_call){ .caller = &task->caller,
-                                        .arena = &task->arena,
-                                        .deadline_at_ms = clock_mono_ms() + TASK_MS };
+    task->call = (struct dispatch_call){ .caller = &task->caller,
+                                         .arena = &task->arena,
+                                         .deadline_at_ms = clock_mono_ms() + TASK_MS };
     task->is_open = true;
 }
 
 /* Returns false while the task's conditional operation is undecided. */
 static bool collect(struct restore_task *task) {
-    const struct service_shared *shared = task->worker.shared;
-    struct service_call *call = &task->call;
+    const struct state_shared *shared = task->worker.shared;
+    struct dispatch_call *call = &task->call;
     if (call->agreements == NULL || call->agreements->op == NULL) {
         return true;
     }
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     bool is_decided = consensus_result(call->agreements->op) != NULL;
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (is_decided || call->is_over) {
-        service_agreement_collect(shared, &task->arena, call->agreements, &call->written);
+        dispatch_agreement_collect(shared, &task->arena, call->agreements, &call->written);
     }
     return is_decided || call->is_over;
 }
 
-static struct rc fail_task(const struct service_call *call, struct status *why) {
+static struct rc fail_task(const struct dispatch_call *call, struct status *why) {
     *why = call->why;
     if (why->code == STATUS_UNAVAILABLE || why->code == STATUS_UNKNOWN ||
         why->code == STATUS_DEADLINE_EXCEEDED) {
@@ -82,27 +82,27 @@ static struct rc fail_task(const struct service_call *call, struct status *why) 
 }
 
 /* Runs a task from its start, as dispatch/run.c runs a method that has waited. */
-static RC run_task(struct restore_job *job, enum service_outcome (*body)(struct restore_job *job),
+static RC run_task(struct restore_job *job, enum dispatch_outcome (*body)(struct restore_job *job),
                    uint64_t app_id, const struct backup_step *step, struct status *why) {
     struct restore_task *task = &job->task;
-    struct service_call *call = &task->call;
+    struct dispatch_call *call = &task->call;
     if (!task->is_open) {
         open_task(task, app_id);
     }
     call->now_unix_ms = step->now_unix_ms;
     call->is_over = clock_mono_ms() >= call->deadline_at_ms;
     call->is_unproven = call->is_over;
-    enum service_outcome outcome = collect(task) ? body(job) : SERVICE_WAITS;
+    enum dispatch_outcome outcome = collect(task) ? body(job) : DISPATCH_WAITS;
     if (call->written.count > 0 && !store_writer_is_ballot(call->written.stamp.writer)) {
         job->written = call->written.stamp;
     }
-    if (outcome == SERVICE_WAITS) {
+    if (outcome == DISPATCH_WAITS) {
         if (job->cfg->ask_members != NULL) {
             job->cfg->ask_members(job->cfg->ctx);
         }
         return FAIL(why, AGAIN, "a majority of the members has not responded yet");
     }
-    struct rc rc = outcome == SERVICE_ANSWERED ? OK : fail_task(call, why);
+    struct rc rc = outcome == DISPATCH_ANSWERED ? OK : fail_task(call, why);
     close_task(task);
     return rc;
 }
@@ -137,24 +137,24 @@ static struct rc fail_used(struct status *why) {
     return ERR(DENIED);
 }
 
-RC restore_check_unused(const struct service_shared *shared, const struct backup_claim *claim,
+RC restore_check_unused(const struct state_shared *shared, const struct backup_claim *claim,
                         uint64_t now_unix_ms, struct status *why) {
     char key[MARK_KEY_BYTES];
     bool is_done =
-        service_kv_holds(shared->kv, AUTH_APP_ID_CLUSTER, mark_key(claim, true, key), now_unix_ms);
+        state_store_holds(shared->kv, AUTH_APP_ID_CLUSTER, mark_key(claim, true, key), now_unix_ms);
     /* A full restore is complete only when its hold has ended. */
     bool is_same_hold =
-        is_full(claim) &&
-        service_kv_holds(shared->kv, AUTH_APP_ID_CLUSTER, mark_key(claim, false, key), now_unix_ms);
+        is_full(claim) && state_store_holds(shared->kv, AUTH_APP_ID_CLUSTER,
+                                            mark_key(claim, false, key), now_unix_ms);
     return is_done && !is_same_hold ? fail_used(why) : OK;
 }
 
-static enum service_outcome put_mark(struct restore_job *job, bool is_done,
-                                     struct store_stamp *stamp) {
-    struct service_call *call = &job->task.call;
+static enum dispatch_outcome put_mark(struct restore_job *job, bool is_done,
+                                      struct store_stamp *stamp) {
+    struct dispatch_call *call = &job->task.call;
     char key[MARK_KEY_BYTES];
     uint64_t until_unix_ms = job->claim.until_unix_s * 1000;
-    const struct service_put put = {
+    const struct kv_put put = {
         .key = mark_key(&job->claim, is_done, key),
         .value = is_done ? (struct span){ job->run, sizeof(job->run) } : SPAN_LIT("1"),
         .ttl_ms = MARK_MARGIN_MS +
@@ -163,30 +163,30 @@ static enum service_outcome put_mark(struct restore_job *job, bool is_done,
         .or_same = true,
     };
     if (put.only_new) {
-        return service_create(&job->task.worker, call, &put, stamp);
+        return kv_create(&job->task.worker, call, &put, stamp);
     }
-    if (!service_put_one(&job->task.worker, call, &put, stamp, &call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_put_one(&job->task.worker, call, &put, stamp, &call->why)) {
+        return DISPATCH_FAILED;
     }
-    service_note_written(call, stamp);
-    return SERVICE_ANSWERED;
+    dispatch_note_written(call, stamp);
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome mark_begun(struct restore_job *job) {
-    struct service_call *call = &job->task.call;
+static enum dispatch_outcome mark_begun(struct restore_job *job) {
+    struct dispatch_call *call = &job->task.call;
     char key[MARK_KEY_BYTES];
-    struct service_value done = { 0 };
+    struct dispatch_value done = { 0 };
     if (is_full(&job->claim)) { /* Afterwards the store may be too full for a mark. */
-        SERVICE_TRY(put_mark(job, false, &job->begun));
+        DISPATCH_TRY(put_mark(job, false, &job->begun));
         return put_mark(job, true, &job->begun);
     }
     call->may_miss = true; /* `seen` only orders the mark; the read must not wait for it. */
     call->shown.seen = backup_restorer_newest(job->restorer);
-    SERVICE_TRY(service_read(&job->task.worker, call, mark_key(&job->claim, true, key),
-                             SERVICE_READ_SURE_ABSENCE, &done));
+    DISPATCH_TRY(kv_read(&job->task.worker, call, mark_key(&job->claim, true, key),
+                         KV_READ_SURE_ABSENCE, &done));
     if (done.is_found) {
         (void)fail_used(&call->why);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     /* The mark must follow `seen` exactly. With may_miss it would follow only part of a timestamp that is
      * ahead of the clock, as ballots are after a recovery, and that key would be skipped as newer. */
@@ -194,30 +194,30 @@ static enum service_outcome mark_begun(struct restore_job *job) {
     return put_mark(job, false, &job->begun);
 }
 
-static enum service_outcome mark_done(struct restore_job *job) {
-    struct service_call *call = &job->task.call;
+static enum dispatch_outcome mark_done(struct restore_job *job) {
+    struct dispatch_call *call = &job->task.call;
     struct store_stamp stamp;
-    enum service_outcome outcome =
-        call->written.count > 0 ? SERVICE_ANSWERED : put_mark(job, true, &stamp);
-    if (outcome == SERVICE_FAILED && call->why.code == STATUS_ALREADY_EXISTS) {
+    enum dispatch_outcome outcome =
+        call->written.count > 0 ? DISPATCH_ANSWERED : put_mark(job, true, &stamp);
+    if (outcome == DISPATCH_FAILED && call->why.code == STATUS_ALREADY_EXISTS) {
         (void)fail_used(&call->why);
     }
-    if (outcome != SERVICE_ANSWERED) {
+    if (outcome != DISPATCH_ANSWERED) {
         return outcome;
     }
     call->written.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-    return service_settle(&job->task.worker, call);
+    return dispatch_settle(&job->task.worker, call);
 }
 
 /* ---- Several files ---- */
 
 /* Leaves *out as it is, unless files were merged during this hold. */
-static RC read_series(const struct service_own *own, struct span hold, struct backup_series *out) {
+static RC read_series(const struct state_own *own, struct span hold, struct backup_series *out) {
     struct span value = SPAN_EMPTY;
     struct span history = SPAN_EMPTY;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, SERIES_ARENA_BYTES);
-    const struct rc rc = service_own_get(own, SPAN_LIT(SERIES_KEY), &arena, &value);
+    const struct rc rc = state_own_get(own, SPAN_LIT(SERIES_KEY), &arena, &value);
     if (rc.err != E_OK || !span_has_prefix(value, hold)) {
         return rc.err == E_NOT_FOUND ? OK : rc;
     }
@@ -229,8 +229,8 @@ static RC read_series(const struct service_own *own, struct span hold, struct ba
     return read_u64(&r, &out->merged_count);
 }
 
-bool service_restore_has_begun(const struct service_own *own, struct span hold,
-                               uint64_t *merged_count) {
+bool backup_restore_has_begun(const struct state_own *own, struct span hold,
+                              uint64_t *merged_count) {
     struct backup_series series = { 0 };
     const struct rc rc = read_series(own, hold, &series);
     *merged_count = series.merged_count;
@@ -241,10 +241,10 @@ bool service_restore_has_begun(const struct service_own *own, struct span hold,
  * may go to any node that has it. */
 static RC join_series(const struct restore_job *job, bool is_merged, uint64_t now_unix_ms,
                       struct status *why) {
-    const struct service_own own = { job->cfg->shared, job->root, now_unix_ms };
+    const struct state_own own = { job->cfg->shared, job->root, now_unix_ms };
     const struct span hold = { job->claim.terms.hold, sizeof(job->claim.terms.hold) };
     struct backup_series series = { 0 };
-    uint8_t value[SERVICE_OWN_VALUE_BYTES_MAX];
+    uint8_t value[STATE_OWN_VALUE_BYTES_MAX];
     struct writer w = { value, 0, sizeof(value) };
     TRY(read_series(&own, hold, &series));
     if (series.merged_count < job->claim.terms.earlier_count) {
@@ -256,13 +256,13 @@ static RC join_series(const struct restore_job *job, bool is_merged, uint64_t no
         return OK;
     }
     TRY(backup_series_add(&series, &job->header, job->taken_unix_ms,
-                          service_kv_cfg(own.shared->kv)->tombstone_retention_ms, why));
+                          state_store_cfg(own.shared->kv)->tombstone_retention_ms, why));
     TRY(write_span(&w, hold));
     TRY(write_span(&w, (struct span){ series.history, sizeof(series.history) }));
     TRY(write_u64(&w, series.oldest_unix_ms));
     TRY(write_u64(&w, series.newest_unix_ms));
     TRY(write_u64(&w, (uint64_t)job->claim.terms.earlier_count + (is_merged ? 1U : 0U)));
-    return service_own_put(&own, SPAN_LIT(SERIES_KEY), writer_span(&w));
+    return state_own_put(&own, SPAN_LIT(SERIES_KEY), writer_span(&w));
 }
 
 /* ---- Steps ---- */
@@ -274,30 +274,30 @@ static bool is_kept(const struct restore_job *job, const struct store *store) {
 }
 
 bool restore_job_is_kept(const struct restore_job *job) {
-    struct service_kv *kv = job->cfg->shared->kv;
-    bool is_still_here = is_kept(job, service_kv_lock(kv));
-    service_kv_unlock(kv, false);
+    struct state_store *kv = job->cfg->shared->kv;
+    bool is_still_here = is_kept(job, state_store_lock(kv));
+    state_store_unlock(kv, false);
     return is_still_here;
 }
 
 /* After all nodes were lost there may be no majority, so the members that respond suffice for a full
  * restore. */
 static RC await_replicas(const struct restore_job *job, struct status *why) {
-    const struct service_shared *shared = job->cfg->shared;
+    const struct state_shared *shared = job->cfg->shared;
     const struct store_stamp *written = backup_restorer_written(job->restorer);
     written = store_stamp_compare(&job->written, written) > 0 ? &job->written : written;
-    const struct store *store = service_kv_lock(shared->kv);
+    const struct store *store = state_store_lock(shared->kv);
     bool is_replicated = store_stamp_is_none(written) ||
                          replica_has_quorum(shared->replica, written) ||
                          (is_full(&job->claim) && replica_living_have(shared->replica, written));
     is_replicated = is_replicated && is_kept(job, store);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_replicated ? OK : FAIL(why, AGAIN, "the other members do not have the records yet");
 }
 
 /* Only a whole, proven file shows that the audit log is complete up to its date. */
 static RC date_loss(const struct restore_job *job, uint64_t now_unix_ms) {
-    const struct service_own own = { job->cfg->shared, job->root, now_unix_ms };
+    const struct state_own own = { job->cfg->shared, job->root, now_unix_ms };
     return is_full(&job->claim) && job->salvage_count == 0 && !job->header.is_unproven
                ? audit_gaps_note_loss(&own, job->claim.terms.hold, job->begun_unix_ms)
                : OK;
@@ -350,7 +350,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
     switch (backup_restorer_phase(restorer)) {
     case BACKUP_CHECKING:
     case BACKUP_APPLYING:
-        return service_backup_restore_step(job->cfg->shared->kv, restorer, step, why);
+        return backup_restore_step(job->cfg->shared->kv, restorer, step, why);
     case BACKUP_CHECKED:
         TRY(is_full(&job->claim) ? join_series(job, false, step->now_unix_ms, why) : OK);
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
@@ -373,7 +373,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
 /* The writes must follow the "begun" mark. After a recovery its ballot can be as far ahead as the store allows,
  * by a clock that was read later than this call's. One more millisecond leaves room for the writes' stamps. */
 static RC await_mark(const struct restore_job *job, uint64_t now_unix_ms, struct status *why) {
-    const uint64_t skew_ms = service_kv_cfg(job->cfg->shared->kv)->clock_skew_ms;
+    const uint64_t skew_ms = state_store_cfg(job->cfg->shared->kv)->clock_skew_ms;
     return store_hlc_is_future(job->begun.hlc, now_unix_ms - 1, skew_ms)
                ? FAIL(why, AGAIN, "the restore's timestamp is still ahead of the node's clock")
                : OK;

@@ -23,9 +23,9 @@ struct restore_renamed {
 /* A task that uses the functions of the data methods, and may wait for other members as those do. */
 struct restore_task {
     bool is_open;
-    struct service_worker worker;
-    struct service_caller caller;
-    struct service_call call;
+    struct dispatch_worker worker;
+    struct dispatch_caller caller;
+    struct dispatch_call call;
     struct arena arena;
 };
 
@@ -62,7 +62,7 @@ RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *c
 void restore_job_close(struct restore_job **job);
 
 /* DENIED, with *why, if this node knows that a restore with this claim is complete. */
-RC restore_check_unused(const struct service_shared *shared, const struct backup_claim *claim,
+RC restore_check_unused(const struct state_shared *shared, const struct backup_claim *claim,
                         uint64_t now_unix_ms, struct status *why);
 /* Returns false if the store was reset, so that the job must start again. */
 bool restore_job_is_kept(const struct restore_job *job);
@@ -71,4 +71,4 @@ bool restore_job_is_kept(const struct restore_job *job);
 RC restore_job_advance(struct restore_job *job, const struct backup_step *step, struct status *why);
 
 /* restore_wallet.c: decides on the pending half of a wallet, and sets job->resolution. */
-enum service_outcome restore_wallet(struct restore_job *job);
+enum dispatch_outcome restore_wallet(struct restore_job *job);

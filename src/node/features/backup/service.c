@@ -20,7 +20,7 @@ struct backup_call backup_call_begin(const struct method_call *m) {
         .call = m->rpc,
         .is_stranded = m->is_stranded,
         .delegate = m->caller.wallet,
-        .now_unix_ms = service_clock_unix_ms(m->env->shared.clock, m->now_ms),
+        .now_unix_ms = state_clock_unix_ms(m->env->shared.clock, m->now_ms),
     };
 }
 
@@ -61,7 +61,7 @@ RC backup_call_derive_key(struct backup_call *c) {
 
 RC backup_call_new_file(struct backup_call *c) {
     TRY(random_bytes(c->header.id, sizeof(c->header.id)));
-    service_status_master_hash(c->service->cfg.status, c->root);
+    state_status_master_hash(c->service->cfg.status, c->root);
     c->generation = backup_call_newest(c);
     ENSURE(keys_generation_hash(c->service->cfg.shared->keys, c->root, c->generation,
                                 c->header.secret_hash),
@@ -70,12 +70,12 @@ RC backup_call_new_file(struct backup_call *c) {
 }
 
 RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
-    struct rc rc = backup_header_read(service_span(in), &c->header, &c->why);
+    struct rc rc = backup_header_read(dispatch_span(in), &c->header, &c->why);
     if (rc.err != E_OK) {
         status_lead(&c->why, "header: the file ");
         return rc;
     }
-    service_status_master_hash(c->service->cfg.status, c->root);
+    state_status_master_hash(c->service->cfg.status, c->root);
     if (!keys_generation_find(c->service->cfg.shared->keys, c->root, c->header.secret_hash,
                               &c->generation)) {
         status_set(
@@ -94,11 +94,11 @@ RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct b
 }
 
 bool backup_is_held(const struct backup_call *c) {
-    const struct service_shared *shared = c->service->cfg.shared;
+    const struct state_shared *shared = c->service->cfg.shared;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     bool is_held = replica_is_held(shared->replica, hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_held;
 }
 

@@ -19,8 +19,8 @@
 struct restore_job; /* features/backup/restore.h */
 
 struct backup_service_cfg {
-    const struct service_shared *shared; /* This and `status` are borrowed while calls run. */
-    struct service_status *status;
+    const struct state_shared *shared; /* This and `status` are borrowed while calls run. */
+    struct state_status *status;
     /* Ends the wait for a restore, so that data is served again. Returns false with *why if that is
      * not possible yet. */
     bool (*serve_data)(void *ctx, struct status *why);

@@ -61,12 +61,12 @@ static RC confirm(struct backup_call *c, const Novakms__V1__ConfirmBackupRequest
     if (c->generation != backup_call_newest(c)) { /* An old secret could forge its date. */
         return FAIL(&c->why, INVALID, "header: the backup is from before the last rotation");
     }
-    const struct service_own own = backup_call_own(c);
-    const struct service_last_backup last = {
+    const struct state_own own = backup_call_own(c);
+    const struct backup_last last = {
         .unix_ms = end.head.unix_ms,
         .permission_until_unix_s = in->permission == NULL ? 0 : in->permission->until,
     };
-    return service_last_backup_note(&own, &last);
+    return backup_last_note(&own, &last);
 }
 
 void backup_confirm(const struct method_call *m, const Novakms__V1__ConfirmBackupRequest *in,

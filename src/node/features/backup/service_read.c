@@ -30,8 +30,8 @@
 
 /* One call, in its arena. */
 struct reading {
-    struct service_wait wait;    /* First. */
-    struct service_waits *waits; /* The worker's. */
+    struct dispatch_wait wait;    /* First. */
+    struct dispatch_waits *waits; /* The worker's. */
     struct backup_call call;
     const Novakms__V1__ReadBackupRequest *in;
     Novakms__V1__ReadBackupResponse_Closure closure;
@@ -42,16 +42,16 @@ struct reading {
     bool needs_proof;
     bool is_parked;
     struct backup_position position; /* Before the chunk. */
-    struct service_backup backup;
+    struct backup_steps backup;
 };
 
-static const struct service_shared *shared_of(const struct reading *r) {
+static const struct state_shared *shared_of(const struct reading *r) {
     return r->call.service->cfg.shared;
 }
 
 static RC check_not_held(struct backup_call *c) {
     if (backup_is_held(c)) {
-        (void)service_explain_hold(c->service->cfg.shared, &c->why);
+        (void)dispatch_explain_hold(c->service->cfg.shared, &c->why);
         return ERR(UNAVAILABLE);
     }
     return OK;
@@ -101,9 +101,9 @@ static struct backup_followed *find_place(const struct backup_call *c, bool *is_
 
 static RC recall_position(struct reading *r) {
     bool is_found = false;
-    (void)service_kv_lock(shared_of(r)->kv);
+    (void)state_store_lock(shared_of(r)->kv);
     r->position = find_place(&r->call, &is_found)->position;
-    service_kv_unlock(shared_of(r)->kv, false);
+    state_store_unlock(shared_of(r)->kv, false);
     return is_found && r->position.has_head
                ? OK
                : FAIL(&r->call.why, NOT_FOUND, "follow: the node is not reading that backup");
@@ -125,7 +125,7 @@ static void remember_position(const struct reading *r) {
 
 static RC add_digest(struct writer *w, const Novakms__V1__SignedUntil *in) {
     uint8_t hash[SHA256_BYTES];
-    TRY(sha256(in == NULL ? SPAN_EMPTY : service_span(in->signature), hash));
+    TRY(sha256(in == NULL ? SPAN_EMPTY : dispatch_span(in->signature), hash));
     TRY(write_u64(w, in == NULL ? 0 : in->until));
     return write_span(w, (struct span){ hash, sizeof(hash) });
 }
@@ -133,14 +133,14 @@ static RC add_digest(struct writer *w, const Novakms__V1__SignedUntil *in) {
 /* Returns true, and sets r->verified.at_us, if the same signatures were verified a moment ago. */
 static bool was_verified(struct reading *r) {
     bool was = false;
-    (void)service_kv_lock(shared_of(r)->kv);
+    (void)state_store_lock(shared_of(r)->kv);
     for (size_t i = 0; i < BACKUP_FOLLOWED_COUNT_MAX && !was; i++) {
         const struct backup_verified *known = &r->call.service->followed[i].verified;
         was = r->began_us < known->at_us + VERIFIED_US &&
               secret_equal(known->digest, r->verified.digest, sizeof(known->digest));
         r->verified.at_us = known->at_us;
     }
-    service_kv_unlock(shared_of(r)->kv, false);
+    state_store_unlock(shared_of(r)->kv, false);
     return was;
 }
 
@@ -164,7 +164,7 @@ RC backup_claim_read(struct method_call *m, const Novakms__V1__ReadBackupRequest
 
 static void run(struct reading *r, struct rc prepared);
 
-static bool is_proven_cb(const struct service_wait *wait, const struct store *store) {
+static bool is_proven_cb(const struct dispatch_wait *wait, const struct store *store) {
     const struct reading *r = (const struct reading *)(const void *)wait;
     struct replica_absence absence;
     (void)store;
@@ -172,16 +172,16 @@ static bool is_proven_cb(const struct service_wait *wait, const struct store *st
     return absence.is_proven;
 }
 
-static void resume_cb(struct service_wait *wait, bool is_due) {
+static void resume_cb(struct dispatch_wait *wait, bool is_due) {
     struct reading *r = (struct reading *)(void *)wait;
     (void)is_due;
     r->is_parked = false;
     r->began_us = clock_mono_us();
-    r->call.now_unix_ms = service_clock_unix_ms(shared_of(r)->clock, r->began_us / 1000);
+    r->call.now_unix_ms = state_clock_unix_ms(shared_of(r)->clock, r->began_us / 1000);
     run(r, OK);
 }
 
-static void abandon_cb(struct service_wait *wait) {
+static void abandon_cb(struct dispatch_wait *wait) {
     xaes_key_close(&((struct reading *)(void *)wait)->call.key);
 }
 
@@ -192,18 +192,18 @@ static RC park(struct reading *r) {
     uint64_t now_ms = uv_now(loop);
     uint64_t deadline_at_ms = rpc_call_deadline_at_ms(r->call.call);
     uint64_t wait_ms = deadline_at_ms > now_ms ? (deadline_at_ms - now_ms) / 2 : 0;
-    if (!service_waits_has_capacity(r->waits, r->call.call)) {
+    if (!dispatch_waits_has_capacity(r->waits, r->call.call)) {
         return FAIL(&r->call.why, UNAVAILABLE, "too many calls are waiting on this node");
     }
     r->is_parked = true;
-    r->wait = (struct service_wait){
+    r->wait = (struct dispatch_wait){
         .call = r->call.call,
         .until_ms = now_ms + (wait_ms < PROOF_WAIT_MS_MAX ? wait_ms : PROOF_WAIT_MS_MAX),
         .is_due = is_proven_cb,
         .resume = resume_cb,
         .abandon = abandon_cb,
     };
-    service_waits_add(r->waits, &r->wait);
+    dispatch_waits_add(r->waits, &r->wait);
     if (cfg->ask_members != NULL) {
         cfg->ask_members(cfg->ctx);
     }
@@ -212,15 +212,15 @@ static RC park(struct reading *r) {
 
 /* Returns AGAIN after parking the call. It is then called once more, and succeeds or fails. */
 static RC prove(struct reading *r) {
-    const struct service_shared *shared = shared_of(r);
+    const struct state_shared *shared = shared_of(r);
     bool has_waited = r->proof_moment != 0;
     struct replica_absence absence;
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     if (!has_waited) {
         r->proof_moment = replica_ask_absence(shared->replica);
     }
     replica_prove_absence(shared->replica, r->proof_moment, &absence);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (absence.is_proven) {
         r->needs_proof = false;
         return OK;
@@ -240,15 +240,15 @@ static RC prove(struct reading *r) {
 
 /* An unproven backup must not begin a history: the node may only have missed the current one. */
 static RC set_history(struct backup_call *c) {
-    const struct service_own own = backup_call_own(c);
+    const struct state_own own = backup_call_own(c);
     uint8_t *history = c->header.history;
-    TRY(c->header.is_unproven ? service_history_read(&own, history)
-                              : service_history_ensure(&own, history));
+    TRY(c->header.is_unproven ? state_history_read(&own, history)
+                              : state_history_ensure(&own, history));
     /* The survivors of a lost majority may lack writes that an earlier file has, so their files name another
      * history with the same stem. */
-    (void)service_kv_lock(own.shared->kv);
+    (void)state_store_lock(own.shared->kv);
     uint64_t loss = backup_history_is_known(history) ? replica_loss_number(own.shared->replica) : 0;
-    service_kv_unlock(own.shared->kv, false);
+    state_store_unlock(own.shared->kv, false);
     for (size_t i = BACKUP_HISTORY_BYTES - 1; i >= BACKUP_HISTORY_STEM_BYTES; i--, loss >>= 8) {
         history[i] ^= (uint8_t)loss;
     }
@@ -258,14 +258,14 @@ static RC set_history(struct backup_call *c) {
 /* A node that is stranded or cut off may lack every later write. With today's date, its file would pass for a
  * recent one, and a merge could undo deletes whose tombstones the other files no longer have. */
 static uint64_t unproven_date(const struct backup_call *c) {
-    const struct service_own own = backup_call_own(c);
+    const struct state_own own = backup_call_own(c);
     const uint64_t served_unix_ms =
-        c->is_stranded ? service_clock_mark_unix_ms(own.shared->clock) : c->now_unix_ms;
-    (void)service_kv_lock(own.shared->kv);
+        c->is_stranded ? state_clock_mark_unix_ms(own.shared->clock) : c->now_unix_ms;
+    (void)state_store_lock(own.shared->kv);
     const uint64_t synced_unix_ms = replica_synced_unix_ms(own.shared->replica, served_unix_ms);
-    service_kv_unlock(own.shared->kv, false);
+    state_store_unlock(own.shared->kv, false);
     /* The record of a backup was replicated after that backup's data. */
-    const uint64_t last_unix_ms = service_last_backup_read(&own).unix_ms;
+    const uint64_t last_unix_ms = backup_last_read(&own).unix_ms;
     if (synced_unix_ms > last_unix_ms) {
         return synced_unix_ms;
     }
@@ -274,14 +274,14 @@ static uint64_t unproven_date(const struct backup_call *c) {
 
 static RC take(struct reading *r) {
     struct backup_call *c = &r->call;
-    r->backup = (struct service_backup){
+    r->backup = (struct backup_steps){
         .key = &c->key, .header = &c->header, .now_unix_ms = c->now_unix_ms, .position = r->position
     };
     if (c->header.is_unproven) {
         r->backup.now_unix_ms = unproven_date(c);
     }
     /* The chunk of an earlier attempt stays in the arena, which is large enough for both. */
-    return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
+    return backup_take_step(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
 }
 
 /* The event is in the store before the first chunk is read, so the file contains it. */
@@ -342,7 +342,7 @@ static RC respond(struct reading *r) {
     Novakms__V1__ReadBackupResponse out = NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
     uint8_t header[BACKUP_HEADER_BYTES_MAX];
-    const struct store *store = service_kv_lock(shared_of(r)->kv);
+    const struct store *store = state_store_lock(shared_of(r)->kv);
     /* The log of a store that was emptied ends early, and the proof was about the old store. */
     bool is_same_store = span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES },
                                     (struct span){ r->incarnation, STORE_WRITER_BYTES });
@@ -350,7 +350,7 @@ static RC respond(struct reading *r) {
         remember_position(r);
     }
     out.total = store_log_last(store);
-    service_kv_unlock(shared_of(r)->kv, false);
+    state_store_unlock(shared_of(r)->kv, false);
     if (!is_same_store) {
         return FAIL(&r->call.why, UNAVAILABLE, "the node discarded its data during the call");
     }
@@ -395,7 +395,7 @@ static RC begin_file(struct backup_call *c, const Novakms__V1__ReadBackupRequest
 static RC prepare(struct reading *r) {
     struct backup_call *c = &r->call;
     const Novakms__V1__ReadBackupRequest *in = r->in;
-    service_kv_writer(shared_of(r)->kv, r->incarnation);
+    state_store_writer(shared_of(r)->kv, r->incarnation);
     TRY(check_not_held(c));
     TRY(in->header.len == 0 ? begin_file(c, in) : backup_call_read_header(c, in->header));
     if (c->is_stranded && !c->header.is_unproven) {
@@ -419,6 +419,6 @@ void backup_read(const struct method_call *m, const Novakms__V1__ReadBackupReque
     r->call.delegate = m->caller.wallet;
     r->in = in;
     r->closure = closure;
-    r->waits = service_kms_waits(m->env->workers[m->worker_idx].kms);
+    r->waits = dispatch_runner_waits(m->env->workers[m->worker_idx].kms);
     run(r, prepare(r));
 }

@@ -32,16 +32,16 @@ struct request {
 };
 
 static bool read_hold(const struct backup_call *c, uint8_t hold[static REPLICA_HOLD_BYTES]) {
-    const struct service_shared *shared = c->service->cfg.shared;
-    (void)service_kv_lock(shared->kv);
+    const struct state_shared *shared = c->service->cfg.shared;
+    (void)state_store_lock(shared->kv);
     bool is_held = replica_is_held(shared->replica, hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_held;
 }
 
 static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
                    struct backup_head *end) {
-    TRY(backup_call_open_head(c, service_span(ciphertext), end));
+    TRY(backup_call_open_head(c, dispatch_span(ciphertext), end));
     return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is incomplete");
 }
 
@@ -126,7 +126,7 @@ void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupReque
     uint8_t hold[REPLICA_HOLD_BYTES];
     backup_summary_fill(&r->call, &r->end, &summary);
     out.summary = &summary;
-    out.files_apart_ms_max = service_kv_cfg(m->env->shared.kv)->tombstone_retention_ms;
+    out.files_apart_ms_max = state_store_cfg(m->env->shared.kv)->tombstone_retention_ms;
     out.acceptance_threshold =
         may_restore(&r->call, false) ? 0 : admission_threshold(r->call.admission);
     out.is_truncated = !r->end.is_end;
@@ -151,13 +151,13 @@ static RC read_wanted(struct backup_call *c, const Novakms__V1__RestoreBackupReq
     struct span *keys = arena_take(rpc_call_arena(c->call), in->n_keys * sizeof(*keys));
     ENSURE(keys != NULL, NOMEM);
     for (size_t i = 0; i < in->n_keys; i++) {
-        keys[i] = service_span(in->keys[i]);
+        keys[i] = dispatch_span(in->keys[i]);
     }
     *wanted = (struct backup_wanted){ .is_all = in->app_id == 0,
                                       .app_id = in->app_id,
                                       .keys = keys,
                                       .key_count = in->n_keys,
-                                      .prefix = service_span(in->prefix) };
+                                      .prefix = dispatch_span(in->prefix) };
     return OK;
 }
 
@@ -168,7 +168,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
     terms->taken_unix_s = r->end.unix_ms / 1000;
     terms->app_count = r->end.app_count;
     terms->record_count = r->end.record_count;
-    TRY(backup_terms_set_file(terms, &c->header, service_span(r->in->end)));
+    TRY(backup_terms_set_file(terms, &c->header, dispatch_span(r->in->end)));
     if (backup_terms_select(terms, &r->wanted).err != E_OK) {
         return FAIL(&c->why, INVALID, "keys: a key or the prefix has more than %d bytes",
                     STORE_KEY_BYTES_MAX);
@@ -180,7 +180,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
     if (given->selection != NULL) {
         terms->key_count = given->selection->keys;
         terms->has_prefix = given->selection->has_prefix != 0;
-        TRY(span_copy(service_span(given->selection->hash), terms->selection,
+        TRY(span_copy(dispatch_span(given->selection->hash), terms->selection,
                       sizeof(terms->selection)));
     }
     terms->nonce = given->nonce;
@@ -192,7 +192,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
                     BACKUP_HOLD_BYTES);
     }
     return r->wanted.is_all
-               ? span_copy(service_span(given->hold_id), terms->hold, sizeof(terms->hold))
+               ? span_copy(dispatch_span(given->hold_id), terms->hold, sizeof(terms->hold))
                : OK;
 }
 
@@ -225,7 +225,7 @@ RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupR
  * serves data. A takeover supplies its own data. */
 static RC check_state(struct backup_call *c, const struct request *r) {
     const char *reason = NULL;
-    if (r->is_held && service_explain_hold(c->service->cfg.shared, &c->why)) {
+    if (r->is_held && dispatch_explain_hold(c->service->cfg.shared, &c->why)) {
         c->why.code = STATUS_FAILED_PRECONDITION;
         return ERR(DENIED);
     }
@@ -258,7 +258,7 @@ static bool is_same_signature(const struct restore_job *job, const struct reques
 }
 
 static bool is_same_client(const struct restore_job *job, const struct request *r) {
-    return span_equal((struct span){ job->id, sizeof(job->id) }, service_span(r->in->restore_id));
+    return span_equal((struct span){ job->id, sizeof(job->id) }, dispatch_span(r->in->restore_id));
 }
 
 /* Staged parts do not depend on the signature, so another one may continue with them. */
@@ -270,13 +270,13 @@ static bool can_continue(const struct restore_job *job, const struct request *r)
 
 static RC start(struct backup_call *c, const struct request *r) {
     struct backup_service *s = c->service;
-    const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(s->cfg.shared->kv),
+    const struct backup_restorer_cfg cfg = { .limits = state_store_cfg(s->cfg.shared->kv),
                                              .header = &c->header,
                                              .end = &r->end,
                                              .salvage_count = r->salvage_count };
     struct backup_hash hash;
     restore_job_close(&s->restore);
-    TRY(backup_hash_begin(&hash, &c->header, service_span(r->in->end)));
+    TRY(backup_hash_begin(&hash, &c->header, dispatch_span(r->in->end)));
     TRY(restore_job_init(&s->restore, &s->cfg, c->root, &cfg));
     s->restore->hash = hash;
     LOG(WARN, "backup.restore", "begins records=%" PRIu64 " of_unix_ms=%" PRIu64 " app=%" PRIu64,
@@ -299,7 +299,7 @@ static RC find_job(struct backup_call *c, const struct request *r) {
     ASSERT(s->restore != NULL);
     s->restore->claim = r->claim;
     s->restore->called_at_ms = clock_mono_ms();
-    return span_copy(service_span(r->in->restore_id), s->restore->id, sizeof(s->restore->id));
+    return span_copy(dispatch_span(r->in->restore_id), s->restore->id, sizeof(s->restore->id));
 }
 
 /* Every part is hashed exactly when it is staged, whichever call or client sends it. */
@@ -312,7 +312,7 @@ static RC stage_next(struct backup_call *c, const struct backup_chunk *chunk,
 
 static RC stage(struct backup_call *c, const struct request *r, const struct backup_step *step) {
     struct restore_job *job = c->service->restore;
-    const struct backup_chunk chunk = { service_span(r->in->head), service_span(r->in->body) };
+    const struct backup_chunk chunk = { dispatch_span(r->in->head), dispatch_span(r->in->body) };
     uint64_t left = backup_restorer_left(job->restorer);
     struct backup_opened opened;
     if (chunk.head.len == 0 || left == 0) {

@@ -8,24 +8,24 @@
 /* Tombstones are kept for the retention period. A backup fails once it has taken half of that. */
 #define AGE_PART 2u
 
-static RC begin(struct service_kv *kv, const struct service_backup *backup,
-                struct backup_take *take, struct status *why) {
+static RC begin(struct state_store *kv, const struct backup_steps *backup, struct backup_take *take,
+                struct status *why) {
     const struct backup_cursor cursor = {
         .version = backup->header->version,
         .head = backup->position.has_head ? &backup->position.head : NULL,
         .tag = backup->position.tag,
-        .age_max_ms = service_kv_cfg(kv)->tombstone_retention_ms / AGE_PART,
+        .age_max_ms = state_store_cfg(kv)->tombstone_retention_ms / AGE_PART,
     };
-    const struct store *store = service_kv_lock(kv);
+    const struct store *store = state_store_lock(kv);
     struct rc rc = backup_take_begin(take, store, &cursor, backup->now_unix_ms, why);
-    service_kv_unlock(kv, false);
+    state_store_unlock(kv, false);
     return rc;
 }
 
-static RC read_section(struct service_kv *kv, struct backup_take *take, uint64_t now_unix_ms) {
-    struct store *store = service_kv_lock(kv);
+static RC read_section(struct state_store *kv, struct backup_take *take, uint64_t now_unix_ms) {
+    struct store *store = state_store_lock(kv);
     struct rc rc = backup_take_read(take, store, now_unix_ms);
-    service_kv_unlock(kv, false);
+    state_store_unlock(kv, false);
     return rc;
 }
 
@@ -36,9 +36,9 @@ static RC allocate_body(struct backup_take *take, struct arena *arena, size_t by
 }
 
 /* Reads until the chunk is full or the log ends. */
-static RC fill(struct service_kv *kv, struct backup_take *take, struct arena *arena,
+static RC fill(struct state_store *kv, struct backup_take *take, struct arena *arena,
                uint64_t now_unix_ms) {
-    TRY(allocate_body(take, arena, SERVICE_BACKUP_CHUNK_BYTES));
+    TRY(allocate_body(take, arena, BACKUP_STEP_CHUNK_BYTES));
     for (unsigned i = 0; i < SECTION_COUNT_MAX && !take->is_ended; i++) {
         struct rc rc = read_section(kv, take, now_unix_ms);
         if (rc.err == E_TOO_BIG && take->body.len > 0) {
@@ -52,8 +52,8 @@ static RC fill(struct service_kv *kv, struct backup_take *take, struct arena *ar
     return OK;
 }
 
-RC service_backup_take(struct service_kv *kv, struct service_backup *backup, struct arena *arena,
-                       struct status *why) {
+RC backup_take_step(struct state_store *kv, struct backup_steps *backup, struct arena *arena,
+                    struct status *why) {
     struct backup_take take;
     TRY(begin(kv, backup, &take, why));
     TRY(fill(kv, &take, arena, backup->now_unix_ms));
@@ -69,11 +69,11 @@ RC service_backup_take(struct service_kv *kv, struct service_backup *backup, str
     return OK;
 }
 
-RC service_backup_restore_step(struct service_kv *kv, struct backup_restorer *restorer,
-                               const struct backup_step *step, struct status *why) {
-    struct store *store = service_kv_lock(kv);
+RC backup_restore_step(struct state_store *kv, struct backup_restorer *restorer,
+                       const struct backup_step *step, struct status *why) {
+    struct store *store = state_store_lock(kv);
     uint64_t last = store_log_last(store);
     struct rc rc = backup_restorer_step(restorer, store, step, why);
-    service_kv_unlock(kv, store_log_last(store) != last);
+    state_store_unlock(kv, store_log_last(store) != last);
     return rc;
 }

@@ -10,9 +10,9 @@
 
 /* Bytes of records per chunk, unless one record is larger. The worker serves other calls between
  * chunks. */
-#define SERVICE_BACKUP_CHUNK_BYTES ((size_t)32 * 1024)
+#define BACKUP_STEP_CHUNK_BYTES ((size_t)32 * 1024)
 
-struct service_backup {
+struct backup_steps {
     const struct xaes_key *key; /* Of the file. */
     const struct backup_header *header;
     uint64_t now_unix_ms;
@@ -22,14 +22,14 @@ struct service_backup {
     bool is_whole;      /* chunks includes the end. */
 };
 /* Reads the next chunk into the arena. AGAIN and INVALID as backup_take_begin; NOMEM, IO. */
-RC service_backup_take(struct service_kv *kv, struct service_backup *backup, struct arena *arena,
-                       struct status *why);
+RC backup_take_step(struct state_store *kv, struct backup_steps *backup, struct arena *arena,
+                    struct status *why);
 /* Runs backup_restorer_step once, under the store's lock. */
-RC service_backup_restore_step(struct service_kv *kv, struct backup_restorer *restorer,
-                               const struct backup_step *step, struct status *why);
+RC backup_restore_step(struct state_store *kv, struct backup_restorer *restorer,
+                       const struct backup_step *step, struct status *why);
 
-struct service_own;
+struct state_own;
 /* Returns true if a restore of several files has begun during this wait for a restore, and sets *merged_count to
  * the number of its files that are complete. */
-bool service_restore_has_begun(const struct service_own *own, struct span hold,
-                               uint64_t *merged_count);
+bool backup_restore_has_begun(const struct state_own *own, struct span hold,
+                              uint64_t *merged_count);

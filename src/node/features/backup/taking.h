@@ -10,8 +10,8 @@
 RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
                         struct backup_position *out);
 /* Returns access to the cluster's own records. Borrows from c. */
-static inline struct service_own backup_call_own(const struct backup_call *c) {
-    return (struct service_own){ c->service->cfg.shared, c->root, c->now_unix_ms };
+static inline struct state_own backup_call_own(const struct backup_call *c) {
+    return (struct state_own){ c->service->cfg.shared, c->root, c->now_unix_ms };
 }
 
 /* Claims the text for taking backups. NOMEM. */

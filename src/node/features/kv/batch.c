@@ -17,7 +17,7 @@ struct progress {
 };
 
 /* Returns the call's progress, which the first call creates; NULL if memory is out. */
-static struct progress *progress_of(struct service_call *call, size_t items_bytes,
+static struct progress *progress_of(struct dispatch_call *call, size_t items_bytes,
                                     size_t bytes_left) {
     if (call->written.kept == NULL) {
         struct progress *progress = arena_take(call->arena, sizeof(*progress));
@@ -31,14 +31,14 @@ static struct progress *progress_of(struct service_call *call, size_t items_byte
 }
 
 /* The next item may have the same key, and must not take this item's results for its own. */
-static void end_item(struct service_call *call, struct progress *progress) {
+static void end_item(struct dispatch_call *call, struct progress *progress) {
     call->agreements = NULL;
     progress->done_count++;
 }
 
 struct batch_get {
-    struct service_worker *worker;
-    struct service_call *call;
+    struct dispatch_worker *worker;
+    struct dispatch_call *call;
     struct progress *progress;
 };
 
@@ -52,12 +52,11 @@ static void refuse_size(size_t value_len, struct status *status) {
 /* Like read_item, for a wallet key. */
 static RC read_wallet_item(struct batch_get *batch, struct span key,
                            Novakms__V1__BatchGetItem *item, struct status *status) {
-    struct service_call *call = batch->call;
-    struct service_value value = { 0 };
-    enum service_outcome outcome =
-        service_read(batch->worker, call, key, SERVICE_READ_SURE_ABSENCE, &value);
-    ENSURE(outcome != SERVICE_WAITS, AGAIN);
-    if (outcome == SERVICE_FAILED) {
+    struct dispatch_call *call = batch->call;
+    struct dispatch_value value = { 0 };
+    enum dispatch_outcome outcome = kv_read(batch->worker, call, key, KV_READ_SURE_ABSENCE, &value);
+    ENSURE(outcome != DISPATCH_WAITS, AGAIN);
+    if (outcome == DISPATCH_FAILED) {
         *status = call->why;
         return OK;
     }
@@ -66,36 +65,36 @@ static RC read_wallet_item(struct batch_get *batch, struct span key,
     } else if (value.plain.len > batch->progress->bytes_left) {
         refuse_size(value.plain.len, status);
     } else {
-        item->value = service_bytes(value.plain);
+        item->value = dispatch_bytes(value.plain);
         item->expires_unix_ms = value.expires_unix_ms;
     }
-    return service_stamp_out(call->arena, &value.stamp, &item->stamp);
+    return dispatch_stamp_out(call->arena, &value.stamp, &item->stamp);
 }
 
 /* Reads one key. On NOT_FOUND and errors *status is set. */
 static RC read_item(struct batch_get *batch, struct span key, Novakms__V1__BatchGetItem *item,
                     struct status *status) {
-    struct service_call *call = batch->call;
-    struct service_kv_query query = {
+    struct dispatch_call *call = batch->call;
+    struct state_store_query query = {
         .app_id = call->caller->app_id,
         .key = key,
         .now_unix_ms = call->now_unix_ms,
-        .ciphertext_bytes_max = batch->progress->bytes_left + SERVICE_SEAL_BYTES,
+        .ciphertext_bytes_max = batch->progress->bytes_left + STATE_SEAL_BYTES,
     };
     if (!call->may_miss) { /* Checked for each key: the store may be reset meanwhile. */
         query.shown = call->shown;
     }
-    struct service_kv_value value = { 0 };
-    struct rc rc = service_get_one(batch->worker, call, &query, &value, status);
+    struct state_store_value value = { 0 };
+    struct rc rc = dispatch_get_one(batch->worker, call, &query, &value, status);
     ENSURE(rc.err != E_AGAIN, AGAIN);
-    TRY(service_stamp_out(call->arena, &value.stamp, &item->stamp));
+    TRY(dispatch_stamp_out(call->arena, &value.stamp, &item->stamp));
     if (rc.err == E_QUOTA) {
-        refuse_size(value.ciphertext_len - SERVICE_SEAL_BYTES, status);
+        refuse_size(value.ciphertext_len - STATE_SEAL_BYTES, status);
     }
     if (rc.err != E_OK) {
         return OK; /* The item failed, not the call. */
     }
-    item->value = service_plain(&value);
+    item->value = dispatch_plain(&value);
     item->expires_unix_ms = value.expires_unix_ms;
     return OK;
 }
@@ -103,12 +102,12 @@ static RC read_item(struct batch_get *batch, struct span key, Novakms__V1__Batch
 static RC get_item(struct batch_get *batch, struct span key, Novakms__V1__BatchGetItem *item) {
     struct status status = { .code = STATUS_OK };
     novakms__v1__batch_get_item__init(item);
-    if (service_check_key(key, &status)) {
-        TRY(service_is_wallet(key) ? read_wallet_item(batch, key, item, &status)
-                                   : read_item(batch, key, item, &status));
+    if (dispatch_check_key(key, &status)) {
+        TRY(kv_is_wallet(key) ? read_wallet_item(batch, key, item, &status)
+                              : read_item(batch, key, item, &status));
     }
     batch->progress->bytes_left -= item->value.len;
-    return service_item_status(batch->call->arena, &status, &item->status);
+    return dispatch_item_status(batch->call->arena, &status, &item->status);
 }
 
 static RC get_items(struct batch_get *batch, const Novakms__V1__BatchGetRequest *in,
@@ -117,7 +116,7 @@ static RC get_items(struct batch_get *batch, const Novakms__V1__BatchGetRequest 
     ENSURE(progress != NULL, NOMEM);
     Novakms__V1__BatchGetItem *items = progress->items;
     for (size_t i = progress->done_count; i < in->n_keys; i++) {
-        TRY(get_item(batch, service_span(in->keys[i]), &items[i]));
+        TRY(get_item(batch, dispatch_span(in->keys[i]), &items[i]));
         end_item(batch->call, progress);
     }
     out->items = arena_take(batch->call->arena, in->n_keys * sizeof(Novakms__V1__BatchGetItem *));
@@ -129,12 +128,12 @@ static RC get_items(struct batch_get *batch, const Novakms__V1__BatchGetRequest 
     return OK;
 }
 
-enum service_outcome service_batch_get(struct service_worker *worker, struct service_call *call,
-                                       const Novakms__V1__BatchGetRequest *in,
-                                       Novakms__V1__BatchGetResponse *out) {
-    if (!service_check_batch("keys", in->n_keys, &call->why) ||
-        !service_check_call(worker, call, in->seen, in->wrote)) {
-        return SERVICE_FAILED;
+enum dispatch_outcome kv_batch_get(struct dispatch_worker *worker, struct dispatch_call *call,
+                                   const Novakms__V1__BatchGetRequest *in,
+                                   Novakms__V1__BatchGetResponse *out) {
+    if (!dispatch_check_batch("keys", in->n_keys, &call->why) ||
+        !dispatch_check_call(worker, call, in->seen, in->wrote)) {
+        return DISPATCH_FAILED;
     }
     size_t overhead = in->n_keys * (GET_ITEM_BYTES + GET_ITEM_STATUS_BYTES);
     size_t bytes_left = call->answer_bytes_max > overhead ? call->answer_bytes_max - overhead : 0;
@@ -145,35 +144,35 @@ enum service_outcome service_batch_get(struct service_worker *worker, struct ser
     };
     struct rc rc = get_items(&batch, in, out);
     if (rc.err == E_AGAIN) {
-        return SERVICE_WAITS;
+        return DISPATCH_WAITS;
     }
     out->may_miss = call->may_miss;
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : dispatch_fail_internal(call, rc);
 }
 
 /* AGAIN if the item has to wait. */
-static RC put_item(struct service_worker *worker, struct service_call *call,
-                   const struct service_put *put, Novakms__V1__BatchPutItem *item) {
+static RC put_item(struct dispatch_worker *worker, struct dispatch_call *call,
+                   const struct kv_put *put, Novakms__V1__BatchPutItem *item) {
     struct status status = { .code = STATUS_OK };
     struct store_stamp stamp = STORE_STAMP_NONE;
     novakms__v1__batch_put_item__init(item);
-    bool is_valid = service_check_key(put->key, &status) &&
-                    service_check_value(put->value, worker->shared->value_bytes_max, &status) &&
-                    service_check_ttl(put->ttl_ms, &status);
-    if (is_valid && service_is_wallet(put->key)) {
-        enum service_outcome outcome = service_create(worker, call, put, &stamp);
-        ENSURE(outcome != SERVICE_WAITS, AGAIN);
-        status = outcome == SERVICE_FAILED ? call->why : status;
-    } else if (is_valid && service_put_one(worker, call, put, &stamp, &status)) {
-        service_note_written(call, &stamp);
+    bool is_valid = dispatch_check_key(put->key, &status) &&
+                    dispatch_check_value(put->value, worker->shared->value_bytes_max, &status) &&
+                    dispatch_check_ttl(put->ttl_ms, &status);
+    if (is_valid && kv_is_wallet(put->key)) {
+        enum dispatch_outcome outcome = kv_create(worker, call, put, &stamp);
+        ENSURE(outcome != DISPATCH_WAITS, AGAIN);
+        status = outcome == DISPATCH_FAILED ? call->why : status;
+    } else if (is_valid && dispatch_put_one(worker, call, put, &stamp, &status)) {
+        dispatch_note_written(call, &stamp);
     }
     if (status.code == STATUS_OK) {
-        TRY(service_stamp_out(call->arena, &stamp, &item->stamp));
+        TRY(dispatch_stamp_out(call->arena, &stamp, &item->stamp));
     }
-    return service_item_status(call->arena, &status, &item->status);
+    return dispatch_item_status(call->arena, &status, &item->status);
 }
 
-static RC put_items(struct service_worker *worker, struct service_call *call,
+static RC put_items(struct dispatch_worker *worker, struct dispatch_call *call,
                     const Novakms__V1__BatchPutRequest *in) {
     struct progress *progress =
         progress_of(call, in->n_entries * sizeof(Novakms__V1__BatchPutItem), 0);
@@ -181,9 +180,9 @@ static RC put_items(struct service_worker *worker, struct service_call *call,
     Novakms__V1__BatchPutItem *items = progress->items;
     for (size_t i = progress->done_count; i < in->n_entries; i++) {
         const Novakms__V1__BatchPutEntry *entry = in->entries[i];
-        const struct service_put put = { .key = service_span(entry->key),
-                                         .value = service_span(entry->value),
-                                         .ttl_ms = entry->ttl_ms };
+        const struct kv_put put = { .key = dispatch_span(entry->key),
+                                    .value = dispatch_span(entry->value),
+                                    .ttl_ms = entry->ttl_ms };
         TRY(put_item(worker, call, &put, &items[i]));
         end_item(call, progress);
     }
@@ -191,7 +190,7 @@ static RC put_items(struct service_worker *worker, struct service_call *call,
 }
 
 /* Builds the response. `stored` is the durability outcome of the items that were stored. */
-static RC put_answer(struct service_call *call, size_t count, const struct status *stored,
+static RC put_answer(struct dispatch_call *call, size_t count, const struct status *stored,
                      Novakms__V1__BatchPutResponse *out) {
     const struct progress *progress = call->written.kept;
     Novakms__V1__BatchPutItem *items = progress->items;
@@ -199,7 +198,7 @@ static RC put_answer(struct service_call *call, size_t count, const struct statu
     ENSURE(out->items != NULL, NOMEM);
     for (size_t i = 0; i < count; i++) {
         if (stored->code != STATUS_OK && items[i].stamp != NULL) {
-            TRY(service_item_status(call->arena, stored, &items[i].status));
+            TRY(dispatch_item_status(call->arena, stored, &items[i].status));
         }
         out->items[i] = &items[i];
     }
@@ -208,37 +207,37 @@ static RC put_answer(struct service_call *call, size_t count, const struct statu
     return OK;
 }
 
-enum service_outcome service_batch_put(struct service_worker *worker, struct service_call *call,
-                                       const Novakms__V1__BatchPutRequest *in,
-                                       Novakms__V1__BatchPutResponse *out) {
+enum dispatch_outcome kv_batch_put(struct dispatch_worker *worker, struct dispatch_call *call,
+                                   const Novakms__V1__BatchPutRequest *in,
+                                   Novakms__V1__BatchPutResponse *out) {
     call->is_write = true;
     if (call->written.kept == NULL) {
-        if (!service_check_batch("entries", in->n_entries, &call->why) ||
-            !service_check_call(worker, call, in->seen, in->wrote) ||
-            !service_check_durability(worker->shared, in->durability, &call->why)) {
-            return SERVICE_FAILED;
+        if (!dispatch_check_batch("entries", in->n_entries, &call->why) ||
+            !dispatch_check_call(worker, call, in->seen, in->wrote) ||
+            !dispatch_check_durability(worker->shared, in->durability, &call->why)) {
+            return DISPATCH_FAILED;
         }
-        if (!service_has_caught_up(worker, call)) {
-            return SERVICE_WAITS;
+        if (!dispatch_has_caught_up(worker, call)) {
+            return DISPATCH_WAITS;
         }
         call->written.durability = in->durability;
-    } else if (!service_check_shown(worker, call, in->seen, in->wrote)) {
-        return SERVICE_FAILED;
+    } else if (!dispatch_check_shown(worker, call, in->seen, in->wrote)) {
+        return DISPATCH_FAILED;
     }
     struct rc rc = put_items(worker, call, in);
     if (rc.err == E_AGAIN) {
-        return SERVICE_WAITS;
+        return DISPATCH_WAITS;
     }
     struct status stored = { .code = STATUS_OK };
     if (rc.err == E_OK && call->written.count > 0) {
-        enum service_outcome outcome = service_settle(worker, call);
-        if (outcome == SERVICE_WAITS) {
-            return SERVICE_WAITS;
+        enum dispatch_outcome outcome = dispatch_settle(worker, call);
+        if (outcome == DISPATCH_WAITS) {
+            return DISPATCH_WAITS;
         }
-        stored = outcome == SERVICE_FAILED ? call->why : stored;
+        stored = outcome == DISPATCH_FAILED ? call->why : stored;
     }
     if (rc.err == E_OK) {
         rc = put_answer(call, in->n_entries, &stored, out);
     }
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : dispatch_fail_internal(call, rc);
 }

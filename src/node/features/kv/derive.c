@@ -7,66 +7,66 @@
 #include "features/kv/handlers.h"
 
 static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
-    return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;
+    return in->length == 0 ? DISPATCH_KEY_LENGTH_DEFAULT : in->length;
 }
 
 /* Derives *key into the arena. */
-static RC derive_key(struct service_worker *worker, struct service_call *call,
+static RC derive_key(struct dispatch_worker *worker, struct dispatch_call *call,
                      const Novakms__V1__DeriveRequest *in, ProtobufCBinaryData *key) {
     const struct kdf_app *app = NULL;
-    ENSURE(service_may_use_keys(worker, call), DENIED);
+    ENSURE(dispatch_may_use_keys(worker, call), DENIED);
     TRY(keys_apps_derive(worker->keys, call->caller->app_id, in->generation, &app));
     size_t len = key_bytes(in);
     uint8_t *bytes = arena_take(call->arena, len);
     ENSURE(bytes != NULL, NOMEM);
-    const struct kdf_input input = { service_span(in->path), service_span(in->context) };
+    const struct kdf_input input = { dispatch_span(in->path), dispatch_span(in->context) };
     enum kdf_variant variant = in->kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2 ? KDF_NOVA_V2 : KDF_NOVA_V1;
     TRY(kdf_derive(app, variant, &input, bytes, len));
-    service_audit_use(worker, call, AUDIT_PATH_DERIVED, input.path, in->generation);
+    dispatch_audit_use(worker, call, AUDIT_PATH_DERIVED, input.path, in->generation);
     *key = (ProtobufCBinaryData){ len, bytes };
     return OK;
 }
 
-enum service_outcome service_derive(struct service_worker *worker, struct service_call *call,
-                                    const Novakms__V1__DeriveRequest *in,
-                                    Novakms__V1__DeriveResponse *out) {
-    if (!service_check_derive(worker, in, &call->why) ||
-        !service_check_in_use(worker, in->generation, &call->why)) {
-        return SERVICE_FAILED;
+enum dispatch_outcome kv_derive(struct dispatch_worker *worker, struct dispatch_call *call,
+                                const Novakms__V1__DeriveRequest *in,
+                                Novakms__V1__DeriveResponse *out) {
+    if (!dispatch_check_derive(worker, in, &call->why) ||
+        !dispatch_check_in_use(worker, in->generation, &call->why)) {
+        return DISPATCH_FAILED;
     }
     out->generation = in->generation;
     out->newest_generation = keys_apps_newest(worker->keys);
     struct rc rc = derive_key(worker, call, in, &out->key);
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : dispatch_fail_internal(call, rc);
 }
 
 /* Bounds the time that one batch occupies the worker. */
 static bool check_batch_bytes(size_t bytes, struct status *why) {
-    if (bytes <= SERVICE_BATCH_KEY_BYTES_MAX) {
+    if (bytes <= DISPATCH_BATCH_KEY_BYTES_MAX) {
         return true;
     }
     status_set(why, STATUS_RESOURCE_EXHAUSTED,
                "length: the keys of a batch have at most %u bytes together; derive this one in "
                "another call",
-               SERVICE_BATCH_KEY_BYTES_MAX);
+               DISPATCH_BATCH_KEY_BYTES_MAX);
     return false;
 }
 
 /* Adds the key's length to *bytes. */
-static RC derive_item(struct service_worker *worker, struct service_call *call,
+static RC derive_item(struct dispatch_worker *worker, struct dispatch_call *call,
                       const Novakms__V1__DeriveRequest *in, size_t *bytes,
                       Novakms__V1__BatchDeriveItem *item) {
     struct status status = { .code = STATUS_OK };
-    if (service_check_derive(worker, in, &status) &&
+    if (dispatch_check_derive(worker, in, &status) &&
         check_batch_bytes(*bytes + key_bytes(in), &status)) {
         *bytes += key_bytes(in);
         TRY(derive_key(worker, call, in, &item->key));
         item->generation = in->generation;
     }
-    return service_item_status(call->arena, &status, &item->status);
+    return dispatch_item_status(call->arena, &status, &item->status);
 }
 
-static RC derive_items(struct service_worker *worker, struct service_call *call,
+static RC derive_items(struct dispatch_worker *worker, struct dispatch_call *call,
                        const Novakms__V1__BatchDeriveRequest *in,
                        Novakms__V1__BatchDeriveResponse *out) {
     Novakms__V1__BatchDeriveItem *items = arena_take(call->arena, in->n_items * sizeof(*items));
@@ -83,33 +83,34 @@ static RC derive_items(struct service_worker *worker, struct service_call *call,
     return OK;
 }
 
-enum service_outcome service_batch_derive(struct service_worker *worker, struct service_call *call,
-                                          const Novakms__V1__BatchDeriveRequest *in,
-                                          Novakms__V1__BatchDeriveResponse *out) {
-    if (!service_check_batch("items", in->n_items, &call->why)) {
-        return SERVICE_FAILED;
+enum dispatch_outcome kv_batch_derive(struct dispatch_worker *worker, struct dispatch_call *call,
+                                      const Novakms__V1__BatchDeriveRequest *in,
+                                      Novakms__V1__BatchDeriveResponse *out) {
+    if (!dispatch_check_batch("items", in->n_items, &call->why)) {
+        return DISPATCH_FAILED;
     }
     /* Clients try another node only if the whole call fails. */
     for (size_t i = 0; i < in->n_items; i++) {
         const uint32_t generation = in->items[i]->generation;
-        if (generation <= GENERATION_MAX && !service_check_in_use(worker, generation, &call->why)) {
-            return SERVICE_FAILED;
+        if (generation <= GENERATION_MAX &&
+            !dispatch_check_in_use(worker, generation, &call->why)) {
+            return DISPATCH_FAILED;
         }
     }
     out->newest_generation = keys_apps_newest(worker->keys);
     struct rc rc = derive_items(worker, call, in, out);
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : dispatch_fail_internal(call, rc);
 }
 
-enum service_outcome service_who_am_i(struct service_worker *worker, struct service_call *call,
-                                      const Novakms__V1__WhoAmIRequest *in,
-                                      Novakms__V1__WhoAmIResponse *out) {
+enum dispatch_outcome kv_who_am_i(struct dispatch_worker *worker, struct dispatch_call *call,
+                                  const Novakms__V1__WhoAmIRequest *in,
+                                  Novakms__V1__WhoAmIResponse *out) {
     (void)worker;
     (void)in;
-    const struct service_caller *caller = call->caller;
+    const struct dispatch_caller *caller = call->caller;
     uint8_t *wallet = arena_take(call->arena, WALLET_BYTES);
     if (wallet == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     memcpy(wallet, caller->wallet.bytes, WALLET_BYTES);
     out->wallet = (ProtobufCBinaryData){ WALLET_BYTES, wallet };
@@ -117,21 +118,21 @@ enum service_outcome service_who_am_i(struct service_worker *worker, struct serv
     out->version_id = caller->version_id;
     out->instance_id = caller->instance_id;
     out->is_kms_member = caller->is_kms_member;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_get_usage(struct service_worker *worker, struct service_call *call,
-                                       const Novakms__V1__GetUsageRequest *in,
-                                       Novakms__V1__GetUsageResponse *out) {
+enum dispatch_outcome kv_get_usage(struct dispatch_worker *worker, struct dispatch_call *call,
+                                   const Novakms__V1__GetUsageRequest *in,
+                                   Novakms__V1__GetUsageResponse *out) {
     (void)in;
-    if (!service_check_call(worker, call, NULL, NULL)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_call(worker, call, NULL, NULL)) {
+        return DISPATCH_FAILED;
     }
-    const struct service_shared *shared = worker->shared;
-    const struct store_cfg *limits = service_kv_cfg(shared->kv);
+    const struct state_shared *shared = worker->shared;
+    const struct store_cfg *limits = state_store_cfg(shared->kv);
     const struct store_usage usage =
-        store_app_usage(service_kv_lock(shared->kv), call->caller->app_id);
-    service_kv_unlock(shared->kv, false);
+        store_app_usage(state_store_lock(shared->kv), call->caller->app_id);
+    state_store_unlock(shared->kv, false);
     out->used_bytes = usage.charged_bytes;
     out->quota_bytes = limits->app_bytes_max;
     out->keys_and_secrets_bytes = usage.internal_bytes;
@@ -141,5 +142,5 @@ enum service_outcome service_get_usage(struct service_worker *worker, struct ser
     out->tombstone_retention_ms = limits->tombstone_retention_ms;
     out->max_value_bytes = shared->value_bytes_max;
     out->rate_limit_per_minute = shared->rate_limit_per_minute;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

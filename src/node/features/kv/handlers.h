@@ -4,16 +4,16 @@
 
 #include "dispatch/call.h"
 
-SERVICE_HANDLER(derive, DeriveRequest, DeriveResponse);
-SERVICE_HANDLER(put, PutRequest, PutResponse);
-SERVICE_HANDLER(get, GetRequest, GetResponse);
-SERVICE_HANDLER(delete, DeleteRequest, DeleteResponse);
-SERVICE_HANDLER(list, ListRequest, ListResponse);
-SERVICE_HANDLER(batch_derive, BatchDeriveRequest, BatchDeriveResponse);
-SERVICE_HANDLER(batch_get, BatchGetRequest, BatchGetResponse);
-SERVICE_HANDLER(batch_put, BatchPutRequest, BatchPutResponse);
-SERVICE_HANDLER(put_if, PutIfRequest, PutIfResponse);
-SERVICE_HANDLER(delete_if, DeleteIfRequest, DeleteIfResponse);
-SERVICE_HANDLER(get_latest, GetLatestRequest, GetLatestResponse);
-SERVICE_HANDLER(get_usage, GetUsageRequest, GetUsageResponse);
-SERVICE_HANDLER(who_am_i, WhoAmIRequest, WhoAmIResponse);
+DISPATCH_HANDLER(kv_derive, DeriveRequest, DeriveResponse);
+DISPATCH_HANDLER(kv_put, PutRequest, PutResponse);
+DISPATCH_HANDLER(kv_get, GetRequest, GetResponse);
+DISPATCH_HANDLER(kv_delete, DeleteRequest, DeleteResponse);
+DISPATCH_HANDLER(kv_list, ListRequest, ListResponse);
+DISPATCH_HANDLER(kv_batch_derive, BatchDeriveRequest, BatchDeriveResponse);
+DISPATCH_HANDLER(kv_batch_get, BatchGetRequest, BatchGetResponse);
+DISPATCH_HANDLER(kv_batch_put, BatchPutRequest, BatchPutResponse);
+DISPATCH_HANDLER(kv_put_if, PutIfRequest, PutIfResponse);
+DISPATCH_HANDLER(kv_delete_if, DeleteIfRequest, DeleteIfResponse);
+DISPATCH_HANDLER(kv_get_latest, GetLatestRequest, GetLatestResponse);
+DISPATCH_HANDLER(kv_get_usage, GetUsageRequest, GetUsageResponse);
+DISPATCH_HANDLER(kv_who_am_i, WhoAmIRequest, WhoAmIResponse);

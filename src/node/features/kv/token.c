@@ -17,8 +17,8 @@ static RC make_aad(struct span prefix, struct writer *aad) {
     return OK;
 }
 
-RC service_token_seal(const struct xaes_key *key, struct span prefix, struct span after,
-                      struct arena *arena, struct writer *out) {
+RC kv_token_seal(const struct xaes_key *key, struct span prefix, struct span after,
+                 struct arena *arena, struct writer *out) {
     uint8_t aad_bytes[AAD_BYTES];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     TRY(make_aad(prefix, &aad));
@@ -32,12 +32,12 @@ RC service_token_seal(const struct xaes_key *key, struct span prefix, struct spa
     return OK;
 }
 
-RC service_token_open(const struct xaes_key *key, struct span prefix, struct span token,
-                      struct arena *arena, struct span *after) {
+RC kv_token_open(const struct xaes_key *key, struct span prefix, struct span token,
+                 struct arena *arena, struct span *after) {
     uint8_t aad_bytes[AAD_BYTES];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     ENSURE(token.len > TOKEN_HEAD_BYTES + XAES_TAG_BYTES, MALFORMED);
-    ENSURE(token.len <= SERVICE_TOKEN_BYTES_MAX, MALFORMED);
+    ENSURE(token.len <= KV_TOKEN_BYTES_MAX, MALFORMED);
     ENSURE(token.ptr[0] == TOKEN_VERSION, MALFORMED);
     TRY(make_aad(prefix, &aad));
     struct span ciphertext = { token.ptr + TOKEN_HEAD_BYTES, token.len - TOKEN_HEAD_BYTES };

@@ -8,13 +8,13 @@
 #include "base/arena.h"
 #include "crypto/xaes.h"
 
-#define SERVICE_TOKEN_BYTES_MAX (1 + XAES_NONCE_BYTES + 1024 + XAES_TAG_BYTES)
+#define KV_TOKEN_BYTES_MAX (1 + XAES_NONCE_BYTES + 1024 + XAES_TAG_BYTES)
 
 /* Writes a token into the arena; *out is a full writer over it. IO if no random bytes are
  * available; NOMEM, CRYPTO. */
-RC service_token_seal(const struct xaes_key *key, struct span prefix, struct span after,
-                      struct arena *arena, struct writer *out);
-/* Decrypts a token into *after, in the arena. MALFORMED or BAD_AUTH if service_token_seal did not
+RC kv_token_seal(const struct xaes_key *key, struct span prefix, struct span after,
+                 struct arena *arena, struct writer *out);
+/* Decrypts a token into *after, in the arena. MALFORMED or BAD_AUTH if kv_token_seal did not
  * make it for this app and prefix; NOMEM, CRYPTO. */
-RC service_token_open(const struct xaes_key *key, struct span prefix, struct span token,
-                      struct arena *arena, struct span *after);
+RC kv_token_open(const struct xaes_key *key, struct span prefix, struct span token,
+                 struct arena *arena, struct span *after);

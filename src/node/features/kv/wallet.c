@@ -13,9 +13,9 @@
 #define ADDRESS_SUFFIX "/address"
 #define KEY_SUFFIX "/private_key"
 
-static enum service_outcome read_local(struct service_worker *worker, struct service_call *call,
-                                       struct span key, struct service_value *out) {
-    struct service_kv_query query = {
+static enum dispatch_outcome read_local(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        struct span key, struct dispatch_value *out) {
+    struct state_store_query query = {
         .app_id = call->caller->app_id,
         .key = key,
         .now_unix_ms = call->now_unix_ms,
@@ -24,68 +24,67 @@ static enum service_outcome read_local(struct service_worker *worker, struct ser
     if (!call->may_miss) {
         query.shown = call->shown;
     }
-    struct service_kv_value value = { 0 };
-    struct rc rc = service_get_one(worker, call, &query, &value, &call->why);
-    *out = (struct service_value){ .is_found = rc.err == E_OK,
-                                   .stamp = value.stamp,
-                                   .expires_unix_ms = value.expires_unix_ms };
+    struct state_store_value value = { 0 };
+    struct rc rc = dispatch_get_one(worker, call, &query, &value, &call->why);
+    *out = (struct dispatch_value){ .is_found = rc.err == E_OK,
+                                    .stamp = value.stamp,
+                                    .expires_unix_ms = value.expires_unix_ms };
     if (out->is_found) {
-        out->plain = service_span(service_plain(&value));
+        out->plain = dispatch_span(dispatch_plain(&value));
     }
     if (rc.err == E_AGAIN) {
-        return SERVICE_WAITS;
+        return DISPATCH_WAITS;
     }
-    return out->is_found || rc.err == E_NOT_FOUND ? SERVICE_ANSWERED : SERVICE_FAILED;
+    return out->is_found || rc.err == E_NOT_FOUND ? DISPATCH_ANSWERED : DISPATCH_FAILED;
 }
 
-static enum service_outcome read_stored(struct service_worker *worker, struct service_call *call,
-                                        struct span key, enum service_freshness freshness,
-                                        struct service_value *out) {
-    if (freshness != SERVICE_READ_LATEST) {
-        SERVICE_TRY(read_local(worker, call, key, out));
-        if (out->is_found || freshness == SERVICE_READ_LOCAL) {
-            return SERVICE_ANSWERED;
+static enum dispatch_outcome read_stored(struct dispatch_worker *worker, struct dispatch_call *call,
+                                         struct span key, enum kv_freshness freshness,
+                                         struct dispatch_value *out) {
+    if (freshness != KV_READ_LATEST) {
+        DISPATCH_TRY(read_local(worker, call, key, out));
+        if (out->is_found || freshness == KV_READ_LOCAL) {
+            return DISPATCH_ANSWERED;
         }
-        if (service_is_mixed_release(worker, call)) {
-            SERVICE_TRY(service_settle_absence(worker, call, key));
+        if (dispatch_is_mixed_release(worker, call)) {
+            DISPATCH_TRY(kv_settle_absence(worker, call, key));
             return read_local(worker, call, key, out);
         }
     }
     bool is_written = false;
-    return service_agree(worker, call,
-                         &(struct consensus_call){ .kind = CONSENSUS_GET, .key = key }, out,
-                         &is_written);
+    return dispatch_agree(worker, call,
+                          &(struct consensus_call){ .kind = CONSENSUS_GET, .key = key }, out,
+                          &is_written);
 }
 
 /* A wallet's private key, and the address that follows from it. */
 struct owner {
-    struct service_value key;
+    struct dispatch_value key;
     bool is_valid; /* The key is stored, and is a secp256k1 private key. */
     struct wallet address;
 };
 
 static bool is_address(struct span key) {
     const struct span suffix = SPAN_LIT(ADDRESS_SUFFIX);
-    return service_is_wallet(key) &&
-           key.len - suffix.len + strlen(KEY_SUFFIX) <= STORE_KEY_BYTES_MAX &&
+    return kv_is_wallet(key) && key.len - suffix.len + strlen(KEY_SUFFIX) <= STORE_KEY_BYTES_MAX &&
            span_equal((struct span){ key.ptr + key.len - suffix.len, suffix.len }, suffix);
 }
 
-static enum service_outcome read_owner(struct service_worker *worker, struct service_call *call,
-                                       struct span address_key, enum service_freshness freshness,
-                                       struct owner *out) {
+static enum dispatch_outcome read_owner(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        struct span address_key, enum kv_freshness freshness,
+                                        struct owner *out) {
     uint8_t name[STORE_KEY_BYTES_MAX];
     const struct span suffix = SPAN_LIT(KEY_SUFFIX);
     size_t stem_len = address_key.len - strlen(ADDRESS_SUFFIX);
     memcpy(name, address_key.ptr, stem_len);
     memcpy(name + stem_len, suffix.ptr, suffix.len);
-    SERVICE_TRY(read_stored(worker, call, (struct span){ name, stem_len + suffix.len }, freshness,
-                            &out->key));
-    const struct secret key = { service_bytes(out->key.plain).data, out->key.plain.len };
+    DISPATCH_TRY(read_stored(worker, call, (struct span){ name, stem_len + suffix.len }, freshness,
+                             &out->key));
+    const struct secret key = { dispatch_bytes(out->key.plain).data, out->key.plain.len };
     struct rc rc = out->key.is_found ? eth_wallet_of_key(&key, &out->address) : ERR(INVALID);
     out->is_valid = rc.err == E_OK;
-    return out->is_valid || rc.err == E_INVALID ? SERVICE_ANSWERED
-                                                : service_fail_internal(call, rc);
+    return out->is_valid || rc.err == E_INVALID ? DISPATCH_ANSWERED
+                                                : dispatch_fail_internal(call, rc);
 }
 
 static bool belongs_to(const struct owner *owner, struct span text) {
@@ -94,11 +93,11 @@ static bool belongs_to(const struct owner *owner, struct span text) {
 }
 
 /* Replaces a missing or wrong address. A wrong one keeps its version, so that it can be deleted. */
-static enum service_outcome derive_address(struct service_call *call, const struct owner *owner,
-                                           struct service_value *address) {
+static enum dispatch_outcome derive_address(struct dispatch_call *call, const struct owner *owner,
+                                            struct dispatch_value *address) {
     char *text = arena_take(call->arena, WALLET_TEXT_BYTES);
     if (text == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     if (address->is_found) {
         /* Event service.wallet_mismatch: A stored wallet address does not belong to its private key. */
@@ -110,50 +109,49 @@ static enum service_outcome derive_address(struct service_call *call, const stru
         *address = owner->key;
     }
     address->plain = span_str(wallet_format(&owner->address, text));
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_read(struct service_worker *worker, struct service_call *call,
-                                  struct span key, enum service_freshness freshness,
-                                  struct service_value *out) {
+enum dispatch_outcome kv_read(struct dispatch_worker *worker, struct dispatch_call *call,
+                              struct span key, enum kv_freshness freshness,
+                              struct dispatch_value *out) {
     if (!is_address(key)) {
         return read_stored(worker, call, key, freshness, out);
     }
     /* If this node has either half of the wallet, it needs no majority. */
-    enum service_freshness least =
-        freshness == SERVICE_READ_LATEST ? freshness : SERVICE_READ_LOCAL;
+    enum kv_freshness least = freshness == KV_READ_LATEST ? freshness : KV_READ_LOCAL;
     struct owner owner = { 0 };
-    SERVICE_TRY(read_owner(worker, call, key, least, &owner));
-    SERVICE_TRY(read_stored(worker, call, key, owner.is_valid ? least : freshness, out));
+    DISPATCH_TRY(read_owner(worker, call, key, least, &owner));
+    DISPATCH_TRY(read_stored(worker, call, key, owner.is_valid ? least : freshness, out));
     if (!owner.is_valid && !out->is_found) {
-        SERVICE_TRY(read_owner(worker, call, key, freshness, &owner));
+        DISPATCH_TRY(read_owner(worker, call, key, freshness, &owner));
     }
     if (!owner.is_valid || (out->is_found && belongs_to(&owner, out->plain))) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     return derive_address(call, &owner, out);
 }
 
-enum service_outcome service_guard_wallet(struct service_worker *worker, struct service_call *call,
-                                          struct service_put *put) {
-    if (!service_is_wallet(put->key)) {
-        return SERVICE_ANSWERED;
+enum dispatch_outcome kv_guard_wallet(struct dispatch_worker *worker, struct dispatch_call *call,
+                                      struct kv_put *put) {
+    if (!kv_is_wallet(put->key)) {
+        return DISPATCH_ANSWERED;
     }
     /* A caller that did not ask for create-only may store the same value again. */
     put->or_same = put->or_same || !put->only_new;
     put->only_new = true;
-    if (!is_address(put->key) || service_agreement_is_write(call->agreements)) {
-        return SERVICE_ANSWERED;
+    if (!is_address(put->key) || dispatch_agreement_is_write(call->agreements)) {
+        return DISPATCH_ANSWERED;
     }
     struct owner owner = { 0 };
-    bool is_mixed = service_is_mixed_release(worker, call);
-    SERVICE_TRY(read_owner(worker, call, put->key,
-                           is_mixed ? SERVICE_READ_SURE_ABSENCE : SERVICE_READ_LATEST, &owner));
+    bool is_mixed = dispatch_is_mixed_release(worker, call);
+    DISPATCH_TRY(read_owner(worker, call, put->key,
+                            is_mixed ? KV_READ_SURE_ABSENCE : KV_READ_LATEST, &owner));
     if (owner.is_valid && !belongs_to(&owner, put->value)) {
         call->version = owner.key.version;
         status_set(&call->why, STATUS_ALREADY_EXISTS,
                    "value: the wallet's stored private key has another address; read that address");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

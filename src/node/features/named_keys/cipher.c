@@ -45,8 +45,8 @@ struct job {
     uint8_t *scratch;
 };
 
-static struct job job_of(struct service_worker *worker, struct service_call *call, const char *name,
-                         enum operation operation) {
+static struct job job_of(struct dispatch_worker *worker, struct dispatch_call *call,
+                         const char *name, enum operation operation) {
     return (struct job){ .use = { .worker = worker, .call = call, .name = span_str(name) },
                          .operation = operation,
                          .field = operation == ENCRYPT ? "plaintext" : "ciphertext" };
@@ -54,11 +54,11 @@ static struct job job_of(struct service_worker *worker, struct service_call *cal
 
 /* Without a version, new ciphertexts follow the record, so encryption accepts no selector. With one, the name must
  * be one that older nodes refuse, because they would ignore the field. */
-static enum service_outcome read_key(struct job *job) {
+static enum dispatch_outcome read_key(struct job *job) {
     struct key_use *use = &job->use;
     const char *problem = NULL;
     if (job->operation != ENCRYPT || job->version != 0) {
-        SERVICE_TRY(key_use_take_selector(use));
+        DISPATCH_TRY(key_use_take_selector(use));
     }
     if (job->version > KEY_RECORD_VERSION_MAX) {
         problem = "version: must be at most 65535";
@@ -72,7 +72,7 @@ static enum service_outcome read_key(struct job *job) {
         return key_use_read(use, false);
     }
     status_set(&use->call->why, STATUS_INVALID_ARGUMENT, "%s", problem);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* ---- XAES-256-GCM ---- */
@@ -101,7 +101,7 @@ static void measure(struct job *job, const struct entry *entry) {
 }
 
 /* Call it after reading the record and measuring all entries. */
-static enum service_outcome prepare(struct job *job) {
+static enum dispatch_outcome prepare(struct job *job) {
     static const char *const verbs[] = { "encrypt", "decrypt", "rewrap" };
     struct key_use *use = &job->use;
     if (use->record.type == NAMED_KEY_AGE) {
@@ -115,28 +115,28 @@ static enum service_outcome prepare(struct job *job) {
     if (use->public_key_hex.len > 0) {
         return key_use_fail_type(use, "have a public key");
     }
-    SERVICE_TRY(key_use_refresh(use, job->lowest_version, job->highest_version));
+    DISPATCH_TRY(key_use_refresh(use, job->lowest_version, job->highest_version));
     if (job->version == 0 && job->highest_generation > key_record_newest_generation(&use->record)) {
-        SERVICE_TRY(key_use_read(use, true)); /* This node may have missed a new version. */
+        DISPATCH_TRY(key_use_read(use, true)); /* This node may have missed a new version. */
     }
     if (!key_use_check_enabled(&use->record, use->record.newest_version, &use->call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     job->target = key_use_id(use, use->record.newest_version);
     job->target.generation = key_record_newest_generation(&use->record); /* Not the selector's. */
     if (job->version != 0) {
-        SERVICE_TRY(key_use_select(use, job->version, &job->target));
+        DISPATCH_TRY(key_use_select(use, job->version, &job->target));
     }
     if (job->bytes + job->count * ENTRY_BYTES > QUICK_BYTES_MAX) {
-        SERVICE_TRY(service_take_turn(use->worker, use->call));
+        DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
     }
     job->scratch = arena_take(use->call->arena, NAMED_KEY_SCRATCH_BYTES + job->associated_len_max);
-    return job->scratch != NULL ? SERVICE_ANSWERED : service_fail_internal(use->call, ERR(NOMEM));
+    return job->scratch != NULL ? DISPATCH_ANSWERED : dispatch_fail_internal(use->call, ERR(NOMEM));
 }
 
 /* Returns true if the ciphertext's version was lost with a former record, and had a generation of its own. */
 static bool is_lost_version(const struct key_use *use, const struct named_key_id *header) {
-    const struct service_shared *shared = use->worker->shared;
+    const struct state_shared *shared = use->worker->shared;
     struct adoption_history history;
     if (use->has_selector || header->version <= use->record.newest_version) {
         return false;
@@ -200,27 +200,27 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
 }
 
 /* Writes a ciphertext with the job's target to `out`. */
-static enum service_outcome encrypt_to(const struct job *job, struct entry *entry,
-                                       struct span plain, uint8_t *out) {
+static enum dispatch_outcome encrypt_to(const struct job *job, struct entry *entry,
+                                        struct span plain, uint8_t *out) {
     const struct key_use *use = &job->use;
     const struct named_key_id id = job->target;
     struct keys_named_key *key = NULL;
     uint8_t nonce[XAES_NONCE_BYTES];
-    SERVICE_TRY(key_use_derive(use, &id, &key));
+    DISPATCH_TRY(key_use_derive(use, &id, &key));
     struct rc rc = random_nonce(&use->worker->nonces, nonce, sizeof(nonce));
     if (rc.err != E_OK) {
-        return service_fail_internal(use->call, rc);
+        return dispatch_fail_internal(use->call, rc);
     }
     const struct named_key_cipher cipher = { &key->key, &id, entry->associated_data, job->scratch };
     named_key_encrypt(&cipher, nonce, plain, out);
     entry->output = (ProtobufCBinaryData){ plain.len + NAMED_KEY_OVERHEAD_BYTES, out };
     entry->version = id.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* Fills the entry's output. An entry that is at fault sets *why, and is no failure of the call. */
-static enum service_outcome run_entry(const struct job *job, struct entry *entry,
-                                      struct status *why) {
+static enum dispatch_outcome run_entry(const struct job *job, struct entry *entry,
+                                       struct status *why) {
     const struct span input = entry->input;
     size_t overhead = job->operation == ENCRYPT ? 0 : NAMED_KEY_OVERHEAD_BYTES;
     struct named_key_id id = { 0 };
@@ -230,78 +230,78 @@ static enum service_outcome run_entry(const struct job *job, struct entry *entry
         !key_use_check_length("associated_data", entry->associated_data.len, ASSOCIATED_BYTES_MAX,
                               why) ||
         (job->operation != ENCRYPT && !check_ciphertext(job, input, &id, why))) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     size_t plain_len = input.len - overhead;
     uint8_t *out = arena_take(job->use.call->arena, plain_len + NAMED_KEY_OVERHEAD_BYTES);
     if (out == NULL) {
-        return service_fail_internal(job->use.call, ERR(NOMEM));
+        return dispatch_fail_internal(job->use.call, ERR(NOMEM));
     }
     if (job->operation == ENCRYPT) {
         return encrypt_to(job, entry, input, out);
     }
-    SERVICE_TRY(key_use_derive(&job->use, &id, &key));
+    DISPATCH_TRY(key_use_derive(&job->use, &id, &key));
     const struct named_key_cipher cipher = { &key->key, &id, entry->associated_data, job->scratch };
     uint8_t *plain = out + NAMED_KEY_BODY_OFFSET;
     if (named_key_decrypt(&cipher, input, plain).err != E_OK) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "%s: is damaged, or belongs to another key, app or associated data", job->field);
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (job->operation == REWRAP) {
         return encrypt_to(job, entry, (struct span){ plain, plain_len }, out);
     }
     entry->output = (ProtobufCBinaryData){ plain_len, plain };
     entry->version = id.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* Call it after reading the record. */
-static enum service_outcome run_one(struct job *job, struct entry *entry) {
+static enum dispatch_outcome run_one(struct job *job, struct entry *entry) {
     struct status *why = &job->use.call->why;
     measure(job, entry);
-    SERVICE_TRY(prepare(job));
-    SERVICE_TRY(run_entry(job, entry, why));
-    return why->code == STATUS_OK ? SERVICE_ANSWERED : SERVICE_FAILED;
+    DISPATCH_TRY(prepare(job));
+    DISPATCH_TRY(run_entry(job, entry, why));
+    return why->code == STATUS_OK ? DISPATCH_ANSWERED : DISPATCH_FAILED;
 }
 
 static struct entry entry_of(ProtobufCBinaryData input, ProtobufCBinaryData associated_data) {
-    return (struct entry){ .input = service_span(input),
-                           .associated_data = service_span(associated_data) };
+    return (struct entry){ .input = dispatch_span(input),
+                           .associated_data = dispatch_span(associated_data) };
 }
 
-enum service_outcome service_encrypt(struct service_worker *worker, struct service_call *call,
-                                     const Novakms__V1__EncryptRequest *in,
-                                     Novakms__V1__EncryptResponse *out) {
+enum dispatch_outcome named_keys_encrypt(struct dispatch_worker *worker, struct dispatch_call *call,
+                                         const Novakms__V1__EncryptRequest *in,
+                                         Novakms__V1__EncryptResponse *out) {
     struct job job = job_of(worker, call, in->name, ENCRYPT);
     struct entry entry = entry_of(in->plaintext, in->associated_data);
     job.version = in->version;
-    SERVICE_TRY(read_key(&job));
-    SERVICE_TRY(run_one(&job, &entry));
+    DISPATCH_TRY(read_key(&job));
+    DISPATCH_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
     out->version = entry.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_rewrap(struct service_worker *worker, struct service_call *call,
-                                    const Novakms__V1__RewrapRequest *in,
-                                    Novakms__V1__RewrapResponse *out) {
+enum dispatch_outcome named_keys_rewrap(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        const Novakms__V1__RewrapRequest *in,
+                                        Novakms__V1__RewrapResponse *out) {
     struct job job = job_of(worker, call, in->name, REWRAP);
     struct entry entry = entry_of(in->ciphertext, in->associated_data);
     job.version = in->version;
     job.runs = in->runs;
     job.run_count = in->n_runs;
-    SERVICE_TRY(read_key(&job));
-    SERVICE_TRY(run_one(&job, &entry));
+    DISPATCH_TRY(read_key(&job));
+    DISPATCH_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
     out->version = entry.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_generate_data_key(struct service_worker *worker,
-                                               struct service_call *call,
-                                               const Novakms__V1__GenerateDataKeyRequest *in,
-                                               Novakms__V1__GenerateDataKeyResponse *out) {
+enum dispatch_outcome named_keys_generate_data_key(struct dispatch_worker *worker,
+                                                   struct dispatch_call *call,
+                                                   const Novakms__V1__GenerateDataKeyRequest *in,
+                                                   Novakms__V1__GenerateDataKeyResponse *out) {
     struct job job = job_of(worker, call, in->name, ENCRYPT);
     uint32_t len = in->length == 0 ? DATA_KEY_BYTES_DEFAULT : in->length;
     job.version = in->version;
@@ -309,49 +309,49 @@ enum service_outcome service_generate_data_key(struct service_worker *worker,
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "length: is %" PRIu32 "; it must be %u to %u, or 0 for %u", len,
                    DATA_KEY_BYTES_MIN, DATA_KEY_BYTES_MAX, DATA_KEY_BYTES_DEFAULT);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(read_key(&job));
+    DISPATCH_TRY(read_key(&job));
     out->plaintext = (ProtobufCBinaryData){ len, arena_take(call->arena, len) };
     struct rc rc =
         out->plaintext.data == NULL ? ERR(NOMEM) : random_bytes(out->plaintext.data, len);
     if (rc.err != E_OK) {
-        return service_fail_internal(call, rc);
+        return dispatch_fail_internal(call, rc);
     }
     struct entry entry = entry_of(out->plaintext, in->associated_data);
-    SERVICE_TRY(run_one(&job, &entry));
+    DISPATCH_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
     out->version = entry.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* ---- Batches ---- */
 
-static enum service_outcome run_item(const struct job *job,
-                                     const Novakms__V1__BatchCipherRequest *in, size_t idx,
-                                     Novakms__V1__BatchCipherItem *item) {
+static enum dispatch_outcome run_item(const struct job *job,
+                                      const Novakms__V1__BatchCipherRequest *in, size_t idx,
+                                      Novakms__V1__BatchCipherItem *item) {
     struct entry entry = entry_of(in->entries[idx]->input, in->entries[idx]->associated_data);
     struct status why = { .code = STATUS_OK };
     novakms__v1__batch_cipher_item__init(item);
-    SERVICE_TRY(run_entry(job, &entry, &why));
+    DISPATCH_TRY(run_entry(job, &entry, &why));
     if (why.code != STATUS_OK) {
-        service_audit_failure(job->use.worker, job->use.call, &in->base, &why);
+        dispatch_audit_failure(job->use.worker, job->use.call, &in->base, &why);
     }
     item->output = entry.output;
     item->version = entry.version;
-    struct rc rc = service_item_status(job->use.call->arena, &why, &item->status);
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(job->use.call, rc);
+    struct rc rc = dispatch_item_status(job->use.call->arena, &why, &item->status);
+    return rc.err == E_OK ? DISPATCH_ANSWERED : dispatch_fail_internal(job->use.call, rc);
 }
 
-static enum service_outcome run_batch(struct job job, const Novakms__V1__BatchCipherRequest *in,
-                                      Novakms__V1__BatchCipherResponse *out) {
-    struct service_call *call = job.use.call;
+static enum dispatch_outcome run_batch(struct job job, const Novakms__V1__BatchCipherRequest *in,
+                                       Novakms__V1__BatchCipherResponse *out) {
+    struct dispatch_call *call = job.use.call;
     job.field = "input";
     job.version = job.operation == DECRYPT ? 0 : in->version;
     job.runs = in->runs;
     job.run_count = job.operation == ENCRYPT ? 0 : in->n_runs;
-    if (!service_check_batch("entries", in->n_entries, &call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_batch("entries", in->n_entries, &call->why)) {
+        return DISPATCH_FAILED;
     }
     for (size_t i = 0; i < in->n_entries; i++) {
         const struct entry entry = entry_of(in->entries[i]->input, in->entries[i]->associated_data);
@@ -362,38 +362,41 @@ static enum service_outcome run_batch(struct job job, const Novakms__V1__BatchCi
             &call->why, STATUS_INVALID_ARGUMENT,
             "entries: have %zu bytes of plaintext and associated data; a batch has at most %zu",
             job.bytes, PLAIN_BYTES_MAX);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(read_key(&job));
-    SERVICE_TRY(prepare(&job));
+    DISPATCH_TRY(read_key(&job));
+    DISPATCH_TRY(prepare(&job));
     Novakms__V1__BatchCipherItem *items = arena_take(call->arena, in->n_entries * sizeof(*items));
     out->items = arena_take(call->arena, in->n_entries * sizeof(Novakms__V1__BatchCipherItem *));
     if (items == NULL || out->items == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < in->n_entries; i++) {
-        SERVICE_TRY(run_item(&job, in, i, &items[i]));
+        DISPATCH_TRY(run_item(&job, in, i, &items[i]));
         out->items[i] = &items[i];
     }
     out->n_items = in->n_entries;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_batch_encrypt(struct service_worker *worker, struct service_call *call,
-                                           const Novakms__V1__BatchCipherRequest *in,
-                                           Novakms__V1__BatchCipherResponse *out) {
+enum dispatch_outcome named_keys_batch_encrypt(struct dispatch_worker *worker,
+                                               struct dispatch_call *call,
+                                               const Novakms__V1__BatchCipherRequest *in,
+                                               Novakms__V1__BatchCipherResponse *out) {
     return run_batch(job_of(worker, call, in->name, ENCRYPT), in, out);
 }
 
-enum service_outcome service_batch_decrypt(struct service_worker *worker, struct service_call *call,
-                                           const Novakms__V1__BatchCipherRequest *in,
-                                           Novakms__V1__BatchCipherResponse *out) {
+enum dispatch_outcome named_keys_batch_decrypt(struct dispatch_worker *worker,
+                                               struct dispatch_call *call,
+                                               const Novakms__V1__BatchCipherRequest *in,
+                                               Novakms__V1__BatchCipherResponse *out) {
     return run_batch(job_of(worker, call, in->name, DECRYPT), in, out);
 }
 
-enum service_outcome service_batch_rewrap(struct service_worker *worker, struct service_call *call,
-                                          const Novakms__V1__BatchCipherRequest *in,
-                                          Novakms__V1__BatchCipherResponse *out) {
+enum dispatch_outcome named_keys_batch_rewrap(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__BatchCipherRequest *in,
+                                              Novakms__V1__BatchCipherResponse *out) {
     return run_batch(job_of(worker, call, in->name, REWRAP), in, out);
 }
 
@@ -407,7 +410,7 @@ struct age_search {
     uint8_t plain[]; /* As long as the file. */
 };
 
-static enum service_outcome fail_age(struct service_call *call, struct rc rc) {
+static enum dispatch_outcome fail_age(struct dispatch_call *call, struct rc rc) {
     if (rc.err == E_BAD_AUTH) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "ciphertext: is not encrypted to this key, or to a version that is disabled or "
@@ -421,12 +424,12 @@ static enum service_outcome fail_age(struct service_call *call, struct rc rc) {
                    "ciphertext: is encrypted to a post-quantum age key, which is not supported; "
                    "encrypt it to this key's recipient");
     } else if (rc.err == E_CRYPTO || rc.err == E_NOMEM) {
-        return service_fail_internal(call, rc);
+        return dispatch_fail_internal(call, rc);
     } else {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "ciphertext: is not an age file, or is damaged");
     }
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* Sets *id to what the search tries next, or returns false if nothing is left. A named version above the
@@ -454,15 +457,15 @@ static bool next_candidate(const struct key_use *use, uint32_t version, struct n
 }
 
 /* Tries the versions that are left. out->version stays 0 if the file is for none of them. */
-static enum service_outcome try_versions(const struct key_use *use,
-                                         const Novakms__V1__DecryptRequest *in,
-                                         Novakms__V1__DecryptResponse *out) {
+static enum dispatch_outcome try_versions(const struct key_use *use,
+                                          const Novakms__V1__DecryptRequest *in,
+                                          Novakms__V1__DecryptResponse *out) {
     struct age_search *search = use->call->state;
     const struct key_record *record = &use->record;
     uint32_t first = in->version == 0 ? record->newest_version : in->version;
     struct named_key_id id = { 0 };
     if (!key_use_check_enabled(record, first, &use->call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (search->changed_unix_ms != record->changed_unix_ms) {
         search->changed_unix_ms = record->changed_unix_ms;
@@ -471,32 +474,32 @@ static enum service_outcome try_versions(const struct key_use *use,
     for (; next_candidate(use, in->version, &id); search->try_count++) {
         struct keys_named_key *key = NULL;
         size_t len = 0;
-        SERVICE_TRY(service_take_turn(use->worker, use->call));
-        SERVICE_TRY(key_use_derive(use, &id, &key));
+        DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
+        DISPATCH_TRY(key_use_derive(use, &id, &key));
         struct rc rc =
-            age_open(key->key.secret.bytes, service_span(in->ciphertext), search->plain, &len);
+            age_open(key->key.secret.bytes, dispatch_span(in->ciphertext), search->plain, &len);
         if (rc.err == E_OK) {
             out->plaintext = (ProtobufCBinaryData){ len, search->plain };
             out->version = id.version;
         }
         if (rc.err != E_BAD_AUTH) {
-            return rc.err == E_OK ? SERVICE_ANSWERED : fail_age(use->call, rc);
+            return rc.err == E_OK ? DISPATCH_ANSWERED : fail_age(use->call, rc);
         }
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome decrypt_age(struct key_use *use, const Novakms__V1__DecryptRequest *in,
-                                        Novakms__V1__DecryptResponse *out) {
-    struct service_call *call = use->call;
+static enum dispatch_outcome decrypt_age(struct key_use *use, const Novakms__V1__DecryptRequest *in,
+                                         Novakms__V1__DecryptResponse *out) {
+    struct dispatch_call *call = use->call;
     if (in->associated_data.len > 0) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "associated_data: must be empty for a key of type age");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (in->version > KEY_RECORD_VERSION_MAX) {
         (void)key_use_check_exists(&use->record, in->version, &call->why);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (in->ciphertext.len > AGE_FILE_BYTES_MAX) {
         return fail_age(call, ERR(TOO_BIG));
@@ -504,36 +507,36 @@ static enum service_outcome decrypt_age(struct key_use *use, const Novakms__V1__
     if (call->state == NULL) {
         call->state = arena_take(call->arena, sizeof(struct age_search) + in->ciphertext.len);
         if (call->state == NULL) {
-            return service_fail_internal(call, ERR(NOMEM));
+            return dispatch_fail_internal(call, ERR(NOMEM));
         }
         memset(call->state, 0, sizeof(struct age_search));
     }
-    SERVICE_TRY(key_use_resolve(use, in->version));
-    SERVICE_TRY(key_use_refresh(use, in->version, in->version));
-    SERVICE_TRY(try_versions(use, in, out));
+    DISPATCH_TRY(key_use_resolve(use, in->version));
+    DISPATCH_TRY(key_use_refresh(use, in->version, in->version));
+    DISPATCH_TRY(try_versions(use, in, out));
     if (out->version == 0 && in->version == 0) { /* This node may have missed a new version. */
-        SERVICE_TRY(key_use_read(use, true));
-        SERVICE_TRY(try_versions(use, in, out));
+        DISPATCH_TRY(key_use_read(use, true));
+        DISPATCH_TRY(try_versions(use, in, out));
     }
-    return out->version != 0 ? SERVICE_ANSWERED : fail_age(call, ERR(BAD_AUTH));
+    return out->version != 0 ? DISPATCH_ANSWERED : fail_age(call, ERR(BAD_AUTH));
 }
 
-enum service_outcome service_decrypt(struct service_worker *worker, struct service_call *call,
-                                     const Novakms__V1__DecryptRequest *in,
-                                     Novakms__V1__DecryptResponse *out) {
+enum dispatch_outcome named_keys_decrypt(struct dispatch_worker *worker, struct dispatch_call *call,
+                                         const Novakms__V1__DecryptRequest *in,
+                                         Novakms__V1__DecryptResponse *out) {
     struct job job = job_of(worker, call, in->name, DECRYPT);
     struct entry entry = entry_of(in->ciphertext, in->associated_data);
-    SERVICE_TRY(read_key(&job));
+    DISPATCH_TRY(read_key(&job));
     if (job.use.record.type == NAMED_KEY_AGE) {
         return decrypt_age(&job.use, in, out);
     }
     if (in->version != 0 && job.use.record.type == NAMED_KEY_XAES_256_GCM) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "version: must be 0, because the ciphertext names its version");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(run_one(&job, &entry));
+    DISPATCH_TRY(run_one(&job, &entry));
     out->plaintext = entry.output;
     out->version = entry.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

@@ -10,11 +10,11 @@
 #include "dispatch/checks.h"
 #include "state/history.h"
 
-bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms) {
-    (void)service_kv_lock(shared->kv);
+bool key_use_may_have_lost(const struct state_shared *shared, uint64_t now_unix_ms) {
+    (void)state_store_lock(shared->kv);
     const bool has_lost_majority = replica_has_lost_majority(shared->replica);
-    service_kv_unlock(shared->kv, false);
-    return has_lost_majority || service_history_has_loss(shared, now_unix_ms);
+    state_store_unlock(shared->kv, false);
+    return has_lost_majority || state_history_has_loss(shared, now_unix_ms);
 }
 
 /* Moves a final /TYPE from the selector to use->type. A lost key's name may since have gone to another type. */
@@ -33,36 +33,36 @@ static bool take_type(struct key_use *use, struct span *selector) {
     return true;
 }
 
-static enum service_outcome fail_child_name(struct service_call *call) {
+static enum dispatch_outcome fail_child_name(struct dispatch_call *call) {
     status_set(&call->why, STATUS_INVALID_ARGUMENT, "name: a child key is " CHILD_NAME_RULE);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* Joins the name and the context that surround a child's selector. */
-static enum service_outcome join_child(struct key_use *use) {
+static enum dispatch_outcome join_child(struct key_use *use) {
     struct writer name = { arena_take(use->call->arena, CHILD_NAME_BYTES_MAX), 0,
                            CHILD_NAME_BYTES_MAX };
     if (name.ptr == NULL) {
-        return service_fail_internal(use->call, ERR(NOMEM));
+        return dispatch_fail_internal(use->call, ERR(NOMEM));
     }
     if (child_name_drop_selector(use->name, &name).err != E_OK) {
         return fail_child_name(use->call);
     }
     use->name = writer_span(&name);
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome key_use_take_selector(struct key_use *use) {
+enum dispatch_outcome key_use_take_selector(struct key_use *use) {
     const struct span head = child_name_parent(use->name);
     const uint8_t *at = head.len == 0 ? NULL : memchr(head.ptr, '@', head.len);
     if (at == NULL) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     const size_t name_len = (size_t)(at - use->name.ptr);
     struct span selector = { at + 1, head.len - name_len - 1 };
     uint64_t generation = 0;
     if (!take_type(use, &selector)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (selector.len > 2 && selector.ptr[1] == 'x' && hex_check_prefixed(&selector)) {
         use->public_key_hex = selector;
@@ -70,7 +70,7 @@ enum service_outcome key_use_take_selector(struct key_use *use) {
         status_set(
             &use->call->why, STATUS_INVALID_ARGUMENT,
             "name: @ must be followed by a generation from 0 to 128, or by 0x and a public key");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     use->has_selector = true;
     use->generation = (uint32_t)generation;
@@ -78,7 +78,7 @@ enum service_outcome key_use_take_selector(struct key_use *use) {
         return join_child(use);
     }
     use->name.len = name_len;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why) {
@@ -92,48 +92,48 @@ bool key_use_parse(struct span bytes, struct key_record *out, struct status *why
     return rc.err == E_OK;
 }
 
-enum service_outcome key_use_find(struct key_use *use, bool is_fresh) {
-    const struct service_record_id id = { SERVICE_RECORD_KEY, child_name_parent(use->name) };
-    struct service_value value = { 0 };
+enum dispatch_outcome key_use_find(struct key_use *use, bool is_fresh) {
+    const struct dispatch_record_id id = { DISPATCH_RECORD_KEY, child_name_parent(use->name) };
+    struct dispatch_value value = { 0 };
     if (id.name.len < use->name.len && !child_name_is_key(use->name)) {
         return fail_child_name(use->call);
     }
-    if (!service_check_name("name", id.name, &use->call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_name("name", id.name, &use->call->why)) {
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(service_record_read(use->worker, use->call, &id, is_fresh, &value));
+    DISPATCH_TRY(dispatch_record_read(use->worker, use->call, &id, is_fresh, &value));
     use->is_found = value.is_found;
     return !value.is_found || key_use_parse(value.plain, &use->record, &use->call->why)
-               ? SERVICE_ANSWERED
-               : SERVICE_FAILED;
+               ? DISPATCH_ANSWERED
+               : DISPATCH_FAILED;
 }
 
 void key_use_explain_missing(struct status *why) {
     status_set(why, STATUS_NOT_FOUND, "name: the app has no such key; create it first");
 }
 
-enum service_outcome key_use_read(struct key_use *use, bool is_fresh) {
-    SERVICE_TRY(key_use_find(use, is_fresh));
+enum dispatch_outcome key_use_read(struct key_use *use, bool is_fresh) {
+    DISPATCH_TRY(key_use_find(use, is_fresh));
     if (!use->is_found) {
         key_use_explain_missing(&use->call->why);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
     use->record.type = use->is_retyped ? use->type : use->record.type;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome key_use_refresh(struct key_use *use, uint32_t lowest, uint32_t highest) {
+enum dispatch_outcome key_use_refresh(struct key_use *use, uint32_t lowest, uint32_t highest) {
     const struct key_record *record = &use->record;
     bool is_usable = !key_record_is_all_disabled(record) && highest <= record->newest_version &&
                      (lowest == 0 || lowest >= record->lowest_enabled_version);
-    return is_usable ? SERVICE_ANSWERED : key_use_read(use, true);
+    return is_usable ? DISPATCH_ANSWERED : key_use_read(use, true);
 }
 
-enum service_outcome key_use_fail_type(const struct key_use *use, const char *what) {
+enum dispatch_outcome key_use_fail_type(const struct key_use *use, const char *what) {
     status_set(&use->call->why, STATUS_FAILED_PRECONDITION, "name: a key of type %s cannot %s",
                named_key_type_name(use->record.type), what);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 bool key_use_check_exists(const struct key_record *record, uint32_t version, struct status *why) {
@@ -169,20 +169,20 @@ struct named_key_id key_use_id(const struct key_use *use, uint32_t version) {
                                   .version = version };
 }
 
-enum service_outcome key_use_search(const struct key_use *use, struct span public_key,
-                                    uint32_t lowest, struct named_key_id *id, bool *is_found) {
+enum dispatch_outcome key_use_search(const struct key_use *use, struct span public_key,
+                                     uint32_t lowest, struct named_key_id *id, bool *is_found) {
     for (*is_found = false;; id->generation--) {
         if (keys_apps_has_generation(use->worker->keys, id->generation)) {
             struct keys_named_key *key = NULL;
-            SERVICE_TRY(service_take_turn(use->worker, use->call));
+            DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
             struct rc rc = keys_named_get(use->worker->named, id, &key);
             if (rc.err != E_OK) {
-                return service_fail_internal(use->call, rc);
+                return dispatch_fail_internal(use->call, rc);
             }
             *is_found = span_equal(named_key_public(&key->key), public_key);
         }
         if (*is_found || id->generation <= lowest) {
-            return SERVICE_ANSWERED;
+            return DISPATCH_ANSWERED;
         }
     }
 }
@@ -193,48 +193,48 @@ struct search {
     bool is_found;
 };
 
-enum service_outcome key_use_resolve(struct key_use *use, uint32_t version) {
-    struct service_call *call = use->call;
+enum dispatch_outcome key_use_resolve(struct key_use *use, uint32_t version) {
+    struct dispatch_call *call = use->call;
     uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 0 };
     const struct span public_key = { bytes, named_key_public_len(use->record.type) };
     if (use->has_selector && (version == 0 || version > KEY_RECORD_VERSION_MAX)) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "version: is required for a name with @; it must be 1 to %u",
                    KEY_RECORD_VERSION_MAX);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (use->public_key_hex.len == 0) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (hex_decode(use->public_key_hex, bytes, public_key.len).err != E_OK) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "name: the public key after @ has %zu bytes; one of type %s has %zu",
                    use->public_key_hex.len / 2, named_key_type_name(use->record.type),
                    public_key.len);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     struct search *search = call->written.kept;
     if (search == NULL) {
         search = arena_take(call->arena, sizeof(*search));
         if (search == NULL) {
-            return service_fail_internal(call, ERR(NOMEM));
+            return dispatch_fail_internal(call, ERR(NOMEM));
         }
         use->generation = keys_apps_newest(use->worker->keys);
         *search = (struct search){ .id = key_use_id(use, version) };
         call->written.kept = search;
     }
     if (!search->is_found) {
-        SERVICE_TRY(key_use_search(use, public_key, 0, &search->id, &search->is_found));
+        DISPATCH_TRY(key_use_search(use, public_key, 0, &search->id, &search->is_found));
     }
     if (!search->is_found) {
         status_set(&call->why, STATUS_NOT_FOUND,
                    "name: version %" PRIu32
                    " has that public key in no generation that this node uses",
                    version);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     use->generation = search->id.generation;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* A selector reaches versions that the record lacks, but not the keys that later rotations will add: a compromised
@@ -250,7 +250,7 @@ static bool check_reachable(const struct key_use *use, uint32_t version, struct 
         return true;
     }
     /* A development node does not notice its losses. */
-    const struct service_shared *shared = use->worker->shared;
+    const struct state_shared *shared = use->worker->shared;
     if (shared->is_on_chain && !key_use_may_have_lost(shared, use->call->now_unix_ms)) {
         status_set(why, STATUS_NOT_FOUND,
                    "name: the key's record has no such version %" PRIu32
@@ -270,22 +270,22 @@ static bool check_reachable(const struct key_use *use, uint32_t version, struct 
     return false;
 }
 
-enum service_outcome key_use_select(struct key_use *use, uint32_t version,
-                                    struct named_key_id *id) {
+enum dispatch_outcome key_use_select(struct key_use *use, uint32_t version,
+                                     struct named_key_id *id) {
     struct status *why = &use->call->why;
     if (version == 0 && child_name_has_context(use->name)) {
         status_set(
             why, STATUS_INVALID_ARGUMENT,
             "version: is required for a child key, because a rotation would otherwise change "
             "every child's public key; the first version is 1");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(key_use_refresh(use, version, version));
+    DISPATCH_TRY(key_use_refresh(use, version, version));
     *id = key_use_id(use, version == 0 ? use->record.newest_version : version);
     return check_reachable(use, id->version, why) &&
                    key_use_check_enabled(&use->record, id->version, why)
-               ? SERVICE_ANSWERED
-               : SERVICE_FAILED;
+               ? DISPATCH_ANSWERED
+               : DISPATCH_FAILED;
 }
 
 /* Counts a use of a key's version, with the selector that chose its generation. All children of a key count as
@@ -294,7 +294,7 @@ static void audit_key(const struct key_use *use, const struct named_key_id *id) 
     if (use->worker->counter == NULL || use->call->is_unauthenticated) {
         return;
     }
-    struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
+    struct audit_event event = dispatch_audit_event(use->call, AUDIT_KEY_USED);
     char detail[96];
     event.name = child_name_parent(id->name);
     event.number = id->version;
@@ -310,21 +310,21 @@ static void audit_key(const struct key_use *use, const struct named_key_id *id) 
     } else if (is_child) {
         event.detail = SPAN_LIT("child=yes");
     }
-    service_audit_count(use->worker, &event);
+    dispatch_audit_count(use->worker, &event);
 }
 
-enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
-                                    struct keys_named_key **out) {
+enum dispatch_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
+                                     struct keys_named_key **out) {
     /* Checked first, because the node may begin to use the generation at any moment. */
-    if (!service_check_in_use(use->worker, id->generation, &use->call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_in_use(use->worker, id->generation, &use->call->why)) {
+        return DISPATCH_FAILED;
     }
     struct rc rc = keys_named_get(use->worker->named, id, out);
     if (rc.err != E_OK) {
-        return service_fail_internal(use->call, rc);
+        return dispatch_fail_internal(use->call, rc);
     }
     audit_key(use, id);
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 bool key_use_check_length(const char *field, size_t len, size_t bytes_max, struct status *why) {

@@ -10,51 +10,52 @@
 /* A longer message takes a turn (dispatch/turns.h). */
 #define QUICK_BYTES_MAX ((size_t)8 * 1024)
 
-static enum service_outcome read_key(struct key_use *use, struct span message, const char *what) {
+static enum dispatch_outcome read_key(struct key_use *use, struct span message, const char *what) {
     if (!key_use_check_length("message", message.len, MESSAGE_BYTES_MAX, &use->call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(key_use_take_selector(use));
-    SERVICE_TRY(key_use_read(use, false));
+    DISPATCH_TRY(key_use_take_selector(use));
+    DISPATCH_TRY(key_use_read(use, false));
     if (use->record.type != NAMED_KEY_HMAC_SHA256) {
         return key_use_fail_type(use, what);
     }
-    return use->public_key_hex.len == 0 ? SERVICE_ANSWERED
+    return use->public_key_hex.len == 0 ? DISPATCH_ANSWERED
                                         : key_use_fail_type(use, "have a public key");
 }
 
-static enum service_outcome authenticate(const struct key_use *use, const struct named_key_id *id,
-                                         struct span message,
-                                         uint8_t tag[static NAMED_KEY_TAG_BYTES]) {
+static enum dispatch_outcome authenticate(const struct key_use *use, const struct named_key_id *id,
+                                          struct span message,
+                                          uint8_t tag[static NAMED_KEY_TAG_BYTES]) {
     struct keys_named_key *key = NULL;
     if (message.len > QUICK_BYTES_MAX) {
-        SERVICE_TRY(service_take_turn(use->worker, use->call));
+        DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
     }
-    SERVICE_TRY(key_use_derive(use, id, &key));
+    DISPATCH_TRY(key_use_derive(use, id, &key));
     hmac_once((struct span){ key->key.secret.bytes, KDF_NAMED_KEY_BYTES }, message, tag);
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_compute_mac(struct service_worker *worker, struct service_call *call,
-                                         const Novakms__V1__ComputeMacRequest *in,
-                                         Novakms__V1__ComputeMacResponse *out) {
+enum dispatch_outcome named_keys_compute_mac(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const Novakms__V1__ComputeMacRequest *in,
+                                             Novakms__V1__ComputeMacResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     struct named_key_id id = { 0 };
-    SERVICE_TRY(read_key(&use, service_span(in->message), "compute a MAC"));
-    SERVICE_TRY(key_use_resolve(&use, in->version));
+    DISPATCH_TRY(read_key(&use, dispatch_span(in->message), "compute a MAC"));
+    DISPATCH_TRY(key_use_resolve(&use, in->version));
     /* A MAC names its version, so a child may use the newest. */
-    SERVICE_TRY(in->version == 0 ? key_use_refresh(&use, 0, 0) : SERVICE_ANSWERED);
-    SERVICE_TRY(
+    DISPATCH_TRY(in->version == 0 ? key_use_refresh(&use, 0, 0) : DISPATCH_ANSWERED);
+    DISPATCH_TRY(
         key_use_select(&use, in->version == 0 ? use.record.newest_version : in->version, &id));
     struct writer mac = { arena_take(call->arena, NAMED_KEY_MAC_BYTES), 0, NAMED_KEY_MAC_BYTES };
     if (mac.ptr == NULL || write_u8(&mac, NAMED_KEY_MAC_FORMAT).err != E_OK ||
         write_u32(&mac, id.version).err != E_OK) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
-    SERVICE_TRY(authenticate(&use, &id, service_span(in->message), mac.ptr + mac.len));
+    DISPATCH_TRY(authenticate(&use, &id, dispatch_span(in->message), mac.ptr + mac.len));
     out->mac = (ProtobufCBinaryData){ NAMED_KEY_MAC_BYTES, mac.ptr };
     out->version = id.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* Sets *version to the version that must verify the request's MAC. */
@@ -66,7 +67,7 @@ static bool check_mac(const Novakms__V1__VerifyMacRequest *in, uint32_t *version
             return true;
         }
         status_set(why, STATUS_INVALID_ARGUMENT, "version: is required for a bare MAC of 32 bytes");
-    } else if (named_key_read_mac(service_span(in->mac), version).err != E_OK) {
+    } else if (named_key_read_mac(dispatch_span(in->mac), version).err != E_OK) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "mac: is not a MAC of a named key; pass its 37 bytes or the last 32, not hex or "
                    "base64");
@@ -80,36 +81,37 @@ static bool check_mac(const Novakms__V1__VerifyMacRequest *in, uint32_t *version
     return false;
 }
 
-enum service_outcome service_verify_mac(struct service_worker *worker, struct service_call *call,
-                                        const Novakms__V1__VerifyMacRequest *in,
-                                        Novakms__V1__VerifyMacResponse *out) {
+enum dispatch_outcome named_keys_verify_mac(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const Novakms__V1__VerifyMacRequest *in,
+                                            Novakms__V1__VerifyMacResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     struct named_key_id id = { 0 };
     uint32_t version = 0;
-    SERVICE_TRY(read_key(&use, service_span(in->message), "verify a MAC"));
+    DISPATCH_TRY(read_key(&use, dispatch_span(in->message), "verify a MAC"));
     if (!check_mac(in, &version, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(key_use_resolve(&use, version));
-    const enum service_outcome selected = key_use_select(&use, version, &id);
+    DISPATCH_TRY(key_use_resolve(&use, version));
+    const enum dispatch_outcome selected = key_use_select(&use, version, &id);
     /* Anybody can write a header, so a version that only the header names makes the MAC invalid. */
-    if (selected == SERVICE_FAILED && call->why.code == STATUS_NOT_FOUND && use.is_found &&
+    if (selected == DISPATCH_FAILED && call->why.code == STATUS_NOT_FOUND && use.is_found &&
         in->version == 0 && version > use.record.newest_version) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "mac: names version %" PRIu32 ", but the key's newest is %" PRIu32
                    ". The MAC is damaged, or the version was lost with the key's record",
                    version, use.record.newest_version);
     }
-    SERVICE_TRY(selected);
+    DISPATCH_TRY(selected);
     uint8_t tag[NAMED_KEY_TAG_BYTES];
-    SERVICE_TRY(authenticate(&use, &id, service_span(in->message), tag));
+    DISPATCH_TRY(authenticate(&use, &id, dispatch_span(in->message), tag));
     const bool is_valid = secret_equal(tag, in->mac.data + in->mac.len - sizeof(tag), sizeof(tag));
     secret_wipe(tag, sizeof(tag));
     if (!is_valid) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "mac: is damaged, or belongs to another message, key or app");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     out->version = id.version;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

@@ -6,37 +6,39 @@
 
 /* ---- Applications ---- */
 
-METHOD(KeyService_CreateKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_create_key,
+METHOD(KeyService_CreateKey, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_create_key,
        "create_key");
-METHOD(KeyService_DescribeKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_describe_key,
+METHOD(KeyService_DescribeKey, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_describe_key,
        "describe_key");
-METHOD(KeyService_ListKeys, APPLICATION, SERVING, FAILURES, RESUMABLE, service_list_keys,
+METHOD(KeyService_ListKeys, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_list_keys,
        "list_keys");
-METHOD(KeyService_RotateKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_rotate_key,
+METHOD(KeyService_RotateKey, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_rotate_key,
        "rotate_key");
-METHOD(KeyService_DisableKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_disable_key,
+METHOD(KeyService_DisableKey, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_disable_key,
        "disable_key");
-METHOD(KeyService_Encrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, service_encrypt, "encrypt");
-METHOD(KeyService_Decrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, service_decrypt, "decrypt");
-METHOD(KeyService_Rewrap, APPLICATION, SERVING, FAILURES, RESUMABLE, service_rewrap, "rewrap");
+METHOD(KeyService_Encrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_encrypt,
+       "encrypt");
+METHOD(KeyService_Decrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_decrypt,
+       "decrypt");
+METHOD(KeyService_Rewrap, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_rewrap, "rewrap");
 METHOD(KeyService_GenerateDataKey, APPLICATION, SERVING, FAILURES, RESUMABLE,
-       service_generate_data_key, "generate_data_key");
-METHOD(KeyService_BatchEncrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, service_batch_encrypt,
+       named_keys_generate_data_key, "generate_data_key");
+METHOD(KeyService_BatchEncrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_batch_encrypt,
        "batch_encrypt");
-METHOD(KeyService_BatchDecrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, service_batch_decrypt,
+METHOD(KeyService_BatchDecrypt, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_batch_decrypt,
        "batch_decrypt");
-METHOD(KeyService_BatchRewrap, APPLICATION, SERVING, FAILURES, RESUMABLE, service_batch_rewrap,
+METHOD(KeyService_BatchRewrap, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_batch_rewrap,
        "batch_rewrap");
-METHOD(KeyService_Sign, APPLICATION, SERVING, FAILURES, RESUMABLE, service_sign, "sign");
-METHOD(KeyService_GetPublicKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_get_public_key,
-       "get_public_key");
-METHOD(KeyService_SignSchnorr, APPLICATION, SERVING, FAILURES, RESUMABLE, service_sign_schnorr,
+METHOD(KeyService_Sign, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_sign, "sign");
+METHOD(KeyService_GetPublicKey, APPLICATION, SERVING, FAILURES, RESUMABLE,
+       named_keys_get_public_key, "get_public_key");
+METHOD(KeyService_SignSchnorr, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_sign_schnorr,
        "sign_schnorr");
-METHOD(KeyService_GetSchnorrKey, APPLICATION, SERVING, FAILURES, RESUMABLE, service_get_schnorr_key,
-       "get_schnorr_key");
-METHOD(KeyService_ComputeMac, APPLICATION, SERVING, FAILURES, RESUMABLE, service_compute_mac,
+METHOD(KeyService_GetSchnorrKey, APPLICATION, SERVING, FAILURES, RESUMABLE,
+       named_keys_get_schnorr_key, "get_schnorr_key");
+METHOD(KeyService_ComputeMac, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_compute_mac,
        "compute_mac");
-METHOD(KeyService_VerifyMac, APPLICATION, SERVING, FAILURES, RESUMABLE, service_verify_mac,
+METHOD(KeyService_VerifyMac, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_verify_mac,
        "verify_mac");
 
 /* ---- Anybody ---- */
@@ -48,7 +50,8 @@ static RC name_app(struct method_call *m, const Novakms__V1__GetPublishedKeyRequ
 }
 
 METHOD_CHECKED(PublicKeyService_GetPublishedKey, ANYBODY, SERVING, NOTHING, name_app, RESUMABLE,
-               service_get_published_key, "get_published_key", .wrong_state = &service_not_serving);
+               named_keys_get_published_key, "get_published_key",
+               .wrong_state = &dispatch_not_serving);
 
 /* ---- Owners ---- */
 
@@ -58,7 +61,7 @@ static RC claim_create_key(struct method_call *m, const Novakms__V1__OwnerCreate
         claim.names = span_str(in->request->name);
         claim.type = (uint32_t)in->request->type;
         claim.is_public = in->request->is_public != 0;
-        claim.expected_public_key = service_span(in->request->expected_public_key);
+        claim.expected_public_key = dispatch_span(in->request->expected_public_key);
         claim.has_generation = in->request->optional_generation_case ==
                                NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
         claim.generation = claim.has_generation ? in->request->generation : 0;
@@ -66,11 +69,11 @@ static RC claim_create_key(struct method_call *m, const Novakms__V1__OwnerCreate
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_create_key(struct service_worker *worker,
-                                             struct service_call *call,
-                                             const Novakms__V1__OwnerCreateKeyRequest *in,
-                                             Novakms__V1__CreateKeyResponse *out) {
-    return service_create_key(worker, call, in->request, out);
+static enum dispatch_outcome owner_create_key(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__OwnerCreateKeyRequest *in,
+                                              Novakms__V1__CreateKeyResponse *out) {
+    return named_keys_create_key(worker, call, in->request, out);
 }
 
 static RC claim_describe_key(struct method_call *m,
@@ -81,11 +84,11 @@ static RC claim_describe_key(struct method_call *m,
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_describe_key(struct service_worker *worker,
-                                               struct service_call *call,
-                                               const Novakms__V1__OwnerDescribeKeyRequest *in,
-                                               Novakms__V1__DescribeKeyResponse *out) {
-    return service_describe_key(worker, call, in->request, out);
+static enum dispatch_outcome owner_describe_key(struct dispatch_worker *worker,
+                                                struct dispatch_call *call,
+                                                const Novakms__V1__OwnerDescribeKeyRequest *in,
+                                                Novakms__V1__DescribeKeyResponse *out) {
+    return named_keys_describe_key(worker, call, in->request, out);
 }
 
 static RC claim_list_keys(struct method_call *m, const Novakms__V1__OwnerListKeysRequest *in) {
@@ -93,12 +96,12 @@ static RC claim_list_keys(struct method_call *m, const Novakms__V1__OwnerListKey
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_list_keys(struct service_worker *worker,
-                                            struct service_call *call,
-                                            const Novakms__V1__OwnerListKeysRequest *in,
-                                            Novakms__V1__ListKeysResponse *out) {
+static enum dispatch_outcome owner_list_keys(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const Novakms__V1__OwnerListKeysRequest *in,
+                                             Novakms__V1__ListKeysResponse *out) {
     static const Novakms__V1__ListKeysRequest empty = NOVAKMS__V1__LIST_KEYS_REQUEST__INIT;
-    return service_list_keys(worker, call, in->request == NULL ? &empty : in->request, out);
+    return named_keys_list_keys(worker, call, in->request == NULL ? &empty : in->request, out);
 }
 
 static RC claim_disable_key(struct method_call *m, const Novakms__V1__OwnerDisableKeyRequest *in) {
@@ -110,13 +113,13 @@ static RC claim_disable_key(struct method_call *m, const Novakms__V1__OwnerDisab
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_disable_key(struct service_worker *worker,
-                                              struct service_call *call,
-                                              const Novakms__V1__OwnerDisableKeyRequest *in,
-                                              Novakms__V1__DisableKeyResponse *out) {
-    const struct service_key_switch change = { in->request->name, in->request->version, false,
-                                               call->caller->issued_unix_ms };
-    return service_switch_key(worker, call, &change, &out->key);
+static enum dispatch_outcome owner_disable_key(struct dispatch_worker *worker,
+                                               struct dispatch_call *call,
+                                               const Novakms__V1__OwnerDisableKeyRequest *in,
+                                               Novakms__V1__DisableKeyResponse *out) {
+    const struct named_keys_key_switch change = { in->request->name, in->request->version, false,
+                                                  call->caller->issued_unix_ms };
+    return named_keys_switch_key(worker, call, &change, &out->key);
 }
 
 static RC claim_enable_key(struct method_call *m, const Novakms__V1__OwnerEnableKeyRequest *in) {
@@ -126,13 +129,13 @@ static RC claim_enable_key(struct method_call *m, const Novakms__V1__OwnerEnable
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_enable_key(struct service_worker *worker,
-                                             struct service_call *call,
-                                             const Novakms__V1__OwnerEnableKeyRequest *in,
-                                             Novakms__V1__OwnerEnableKeyResponse *out) {
-    const struct service_key_switch change = { in->name, in->version, true,
-                                               call->caller->issued_unix_ms };
-    return service_switch_key(worker, call, &change, &out->key);
+static enum dispatch_outcome owner_enable_key(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__OwnerEnableKeyRequest *in,
+                                              Novakms__V1__OwnerEnableKeyResponse *out) {
+    const struct named_keys_key_switch change = { in->name, in->version, true,
+                                                  call->caller->issued_unix_ms };
+    return named_keys_switch_key(worker, call, &change, &out->key);
 }
 
 static const struct method_signing delegable = { .scope = PERMISSION_KEYS, .lifts_limits = true };

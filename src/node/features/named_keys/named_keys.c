@@ -21,18 +21,18 @@ static bool check_own_record(struct span name, struct status *why) {
             "which affects all its children");
         return false;
     }
-    return service_check_name("name", name, why);
+    return dispatch_check_name("name", name, why);
 }
 
 /* *out borrows name. */
-static enum service_outcome describe(struct service_call *call, const char *name,
-                                     const struct key_record *record, Novakms__V1__KeyInfo **out) {
+static enum dispatch_outcome describe(struct dispatch_call *call, const char *name,
+                                      const struct key_record *record, Novakms__V1__KeyInfo **out) {
     Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
     Novakms__V1__VersionRun *runs = arena_take(call->arena, record->run_count * sizeof(*runs));
     Novakms__V1__VersionRun **list =
         arena_take(call->arena, record->run_count * sizeof(Novakms__V1__VersionRun *));
     if (info == NULL || runs == NULL || list == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < record->run_count; i++) {
         novakms__v1__version_run__init(&runs[i]);
@@ -54,26 +54,26 @@ static enum service_outcome describe(struct service_call *call, const char *name
     info->created_unix_ms = record->created_unix_ms;
     info->changed_unix_ms = record->changed_unix_ms;
     *out = info;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-static enum service_outcome describe_stored(struct service_call *call, const char *name,
-                                            struct span bytes, Novakms__V1__KeyInfo **out) {
+static enum dispatch_outcome describe_stored(struct dispatch_call *call, const char *name,
+                                             struct span bytes, Novakms__V1__KeyInfo **out) {
     struct key_record record = { 0 };
     return key_use_parse(bytes, &record, &call->why) ? describe(call, name, &record, out)
-                                                     : SERVICE_FAILED;
+                                                     : DISPATCH_FAILED;
 }
 
-static enum service_record_action put(struct service_call *call, const struct key_record *record,
-                                      struct span *next) {
+static enum dispatch_record_action put(struct dispatch_call *call, const struct key_record *record,
+                                       struct span *next) {
     struct writer w = { arena_take(call->arena, KEY_RECORD_BYTES_MAX), 0, KEY_RECORD_BYTES_MAX };
     struct rc rc = w.ptr == NULL ? ERR(NOMEM) : key_record_write(record, &w);
     if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
-        return SERVICE_RECORD_REFUSE;
+        (void)dispatch_fail_internal(call, rc);
+        return DISPATCH_RECORD_REFUSE;
     }
     *next = writer_span(&w);
-    return SERVICE_RECORD_PUT;
+    return DISPATCH_RECORD_PUT;
 }
 
 /* ---- Creating ---- */
@@ -109,7 +109,7 @@ static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status 
                    expected_len, named_key_type_name(type), public_len);
         return false;
     }
-    return !names_generation(in) || service_check_generation(in->generation, why);
+    return !names_generation(in) || dispatch_check_generation(in->generation, why);
 }
 
 static struct key_record new_record(const struct creation *creation, uint64_t now_unix_ms) {
@@ -126,8 +126,8 @@ static struct key_record new_record(const struct creation *creation, uint64_t no
 }
 
 /* A change that leaves all versions as they are is no event. */
-static bool describe_cb(const struct service_record_change *change,
-                        const struct service_value *latest, struct span next,
+static bool describe_cb(const struct dispatch_record_change *change,
+                        const struct dispatch_value *latest, struct span next,
                         struct audit_event *out) {
     (void)change;
     struct key_record before = { 0 };
@@ -150,10 +150,11 @@ static bool describe_cb(const struct service_record_change *change,
     return true;
 }
 
-static enum service_record_action create_cb(const void *ctx, struct service_call *call,
-                                            const struct service_value *latest, struct span *next) {
+static enum dispatch_record_action create_cb(const void *ctx, struct dispatch_call *call,
+                                             const struct dispatch_value *latest,
+                                             struct span *next) {
     const struct key_record record = new_record(ctx, call->now_unix_ms);
-    return latest->is_found ? SERVICE_RECORD_KEEP : put(call, &record, next);
+    return latest->is_found ? DISPATCH_RECORD_KEEP : put(call, &record, next);
 }
 
 static struct named_key_id first_version(const struct key_use *use,
@@ -167,35 +168,36 @@ static struct named_key_id first_version(const struct key_use *use,
 }
 
 /* As key_use_search, but fails unless it finds the expected public key. */
-static enum service_outcome find_expected(const struct key_use *use,
-                                          const Novakms__V1__CreateKeyRequest *in, uint32_t lowest,
-                                          struct named_key_id *id) {
+static enum dispatch_outcome find_expected(const struct key_use *use,
+                                           const Novakms__V1__CreateKeyRequest *in, uint32_t lowest,
+                                           struct named_key_id *id) {
     bool is_found = false;
-    SERVICE_TRY(key_use_search(use, service_span(in->expected_public_key), lowest, id, &is_found));
+    DISPATCH_TRY(
+        key_use_search(use, dispatch_span(in->expected_public_key), lowest, id, &is_found));
     if (is_found) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     status_set(&use->call->why, STATUS_FAILED_PRECONDITION,
                "expected_public_key: version 1 has another public key; check the cluster, the "
                "app id, the name, the type and the generation");
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
-static enum service_outcome check_expected(const struct key_use *use,
-                                           const Novakms__V1__CreateKeyRequest *in,
-                                           uint32_t generation) {
+static enum dispatch_outcome check_expected(const struct key_use *use,
+                                            const Novakms__V1__CreateKeyRequest *in,
+                                            uint32_t generation) {
     struct named_key_id id = first_version(use, in, generation);
     if (in->expected_public_key.len == 0) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
-    return service_check_in_use(use->worker, generation, &use->call->why)
+    return dispatch_check_in_use(use->worker, generation, &use->call->why)
                ? find_expected(use, in, generation, &id)
-               : SERVICE_FAILED;
+               : DISPATCH_FAILED;
 }
 
 /* Checks that the stored use->record describes the key that the request asks for. */
-static enum service_outcome check_same(const struct key_use *use,
-                                       const Novakms__V1__CreateKeyRequest *in) {
+static enum dispatch_outcome check_same(const struct key_use *use,
+                                        const Novakms__V1__CreateKeyRequest *in) {
     const struct key_record *record = &use->record;
     const uint32_t generation = key_record_generation(record, 1);
     if (record->type != (enum named_key_type)in->type ||
@@ -203,19 +205,19 @@ static enum service_outcome check_same(const struct key_use *use,
         status_set(&use->call->why, STATUS_ALREADY_EXISTS,
                    "name: the key exists, has the type %s and is %s; choose another name",
                    named_key_type_name(record->type), record->is_public ? "public" : "not public");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (names_generation(in) && in->generation != generation) {
         status_set(&use->call->why, STATUS_ALREADY_EXISTS,
                    "generation: is %" PRIu32 ", but the key exists, and its version 1 has "
                    "generation %" PRIu32,
                    in->generation, generation);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     return check_expected(use, in, generation);
 }
 
-static bool may_reuse_number(const struct service_worker *worker, uint64_t now_unix_ms,
+static bool may_reuse_number(const struct dispatch_worker *worker, uint64_t now_unix_ms,
                              uint32_t generation) {
     struct adoption_history history;
     keys_apps_history(worker->keys, key_use_may_have_lost(worker->shared, now_unix_ms), &history);
@@ -223,15 +225,15 @@ static bool may_reuse_number(const struct service_worker *worker, uint64_t now_u
 }
 
 /* Settles the generation of a key that has no record. */
-static enum service_outcome choose_generation(const struct key_use *use,
-                                              struct creation *creation) {
+static enum dispatch_outcome choose_generation(const struct key_use *use,
+                                               struct creation *creation) {
     const Novakms__V1__CreateKeyRequest *in = creation->in;
-    struct service_call *call = use->call;
+    struct dispatch_call *call = use->call;
     if (names_generation(in)) {
         creation->id.generation = in->generation;
-        return service_check_in_use(use->worker, in->generation, &call->why)
+        return dispatch_check_in_use(use->worker, in->generation, &call->why)
                    ? check_expected(use, in, in->generation)
-                   : SERVICE_FAILED;
+                   : DISPATCH_FAILED;
     }
     if (in->expected_public_key.len > 0) {
         return find_expected(use, in, 0, &creation->id);
@@ -244,32 +246,32 @@ static enum service_outcome choose_generation(const struct key_use *use,
                    "the key existed, pass its first generation or expected_public_key. For a new "
                    "key, pass the newest generation, %" PRIu32 ". " KEY_USE_ADVICE,
                    creation->id.generation);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* Refuses a new key that would use the reserve. A lost key may hold funds, so it must be able to come back: its
  * public key shows that it has existed, and the app's owner needs no evidence. */
-static enum service_outcome check_room(const struct key_use *use,
-                                       const Novakms__V1__CreateKeyRequest *in) {
-    const struct service_shared *shared = use->worker->shared;
-    const uint64_t quota_bytes = service_kv_cfg(shared->kv)->app_bytes_max;
+static enum dispatch_outcome check_room(const struct key_use *use,
+                                        const Novakms__V1__CreateKeyRequest *in) {
+    const struct state_shared *shared = use->worker->shared;
+    const uint64_t quota_bytes = state_store_cfg(shared->kv)->app_bytes_max;
     const struct store_usage usage =
-        store_app_usage(service_kv_lock(shared->kv), use->call->caller->app_id);
-    service_kv_unlock(shared->kv, false);
+        store_app_usage(state_store_lock(shared->kv), use->call->caller->app_id);
+    state_store_unlock(shared->kv, false);
     const bool is_by_owner = use->call->caller->issued_unix_ms != 0;
     if (usage.charged_bytes < quota_bytes - quota_bytes / RESERVE_DIVISOR ||
         usage.internal_bytes < quota_bytes / ALLOWANCE_DIVISOR || in->expected_public_key.len > 0 ||
         is_by_owner) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     status_set(&use->call->why, STATUS_RESOURCE_EXHAUSTED,
                "the app uses %" PRIu64 " of its %" PRIu64 " bytes (MAX_APP_STORAGE), and the rest "
                "is reserved for values, locks and secrets, because keys cannot be deleted. Use "
                "child keys (NAME#CONTEXT) of an existing key, which need no storage",
                usage.charged_bytes, quota_bytes);
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* Returns NULL without memory. */
@@ -284,34 +286,35 @@ static struct creation *creation_of(const struct key_use *use,
     return creation;
 }
 
-enum service_outcome service_create_key(struct service_worker *worker, struct service_call *call,
-                                        const Novakms__V1__CreateKeyRequest *in,
-                                        Novakms__V1__CreateKeyResponse *out) {
+enum dispatch_outcome named_keys_create_key(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const Novakms__V1__CreateKeyRequest *in,
+                                            Novakms__V1__CreateKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     if (!check_create(in, &call->why) || !check_own_record(use.name, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     struct creation *creation = creation_of(&use, in);
     if (creation == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     /* Applications call this at every start, so an existing key needs no conditional write. */
     if (call->agreements == NULL) {
-        SERVICE_TRY(key_use_find(&use, true));
-        SERVICE_TRY(use.is_found ? check_same(&use, in) : choose_generation(&use, creation));
-        SERVICE_TRY(use.is_found ? SERVICE_ANSWERED : check_room(&use, in));
+        DISPATCH_TRY(key_use_find(&use, true));
+        DISPATCH_TRY(use.is_found ? check_same(&use, in) : choose_generation(&use, creation));
+        DISPATCH_TRY(use.is_found ? DISPATCH_ANSWERED : check_room(&use, in));
     }
     if (!use.is_found) {
-        const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
-                                                      .describe = describe_cb,
-                                                      .decide = create_cb,
-                                                      .ctx = creation };
-        struct service_record_changed changed = { 0 };
-        SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+        const struct dispatch_record_change change = { .id = { DISPATCH_RECORD_KEY, use.name },
+                                                       .describe = describe_cb,
+                                                       .decide = create_cb,
+                                                       .ctx = creation };
+        struct dispatch_record_changed changed = { 0 };
+        DISPATCH_TRY(dispatch_record_change(worker, call, &change, &changed));
         if (!key_use_parse(changed.plain, &use.record, &call->why)) {
-            return SERVICE_FAILED;
+            return DISPATCH_FAILED;
         }
-        SERVICE_TRY(changed.existed ? check_same(&use, in) : SERVICE_ANSWERED);
+        DISPATCH_TRY(changed.existed ? check_same(&use, in) : DISPATCH_ANSWERED);
         out->created = !changed.existed;
     }
     return describe(call, in->name, &use.record, &out->key);
@@ -319,31 +322,33 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
 
 /* ---- Reading ---- */
 
-enum service_outcome service_describe_key(struct service_worker *worker, struct service_call *call,
-                                          const Novakms__V1__DescribeKeyRequest *in,
-                                          Novakms__V1__DescribeKeyResponse *out) {
+enum dispatch_outcome named_keys_describe_key(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__DescribeKeyRequest *in,
+                                              Novakms__V1__DescribeKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
-    SERVICE_TRY(key_use_read(&use, true));
+    DISPATCH_TRY(key_use_read(&use, true));
     return describe(call, in->name, &use.record, &out->key);
 }
 
-enum service_outcome service_list_keys(struct service_worker *worker, struct service_call *call,
-                                       const Novakms__V1__ListKeysRequest *in,
-                                       Novakms__V1__ListKeysResponse *out) {
-    const struct service_record_id after = { SERVICE_RECORD_KEY, span_str(in->after) };
-    struct service_record_page page = { 0 };
-    SERVICE_TRY(service_record_list(worker, call, &after, in->limit, &page));
+enum dispatch_outcome named_keys_list_keys(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const Novakms__V1__ListKeysRequest *in,
+                                           Novakms__V1__ListKeysResponse *out) {
+    const struct dispatch_record_id after = { DISPATCH_RECORD_KEY, span_str(in->after) };
+    struct dispatch_record_page page = { 0 };
+    DISPATCH_TRY(dispatch_record_list(worker, call, &after, in->limit, &page));
     out->keys = arena_take(call->arena, page.count * sizeof(Novakms__V1__KeyInfo *));
     if (out->keys == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < page.count; i++) {
-        const struct service_record *record = &page.records[i];
-        SERVICE_TRY(describe_stored(call, record->name, record->plain, &out->keys[i]));
+        const struct dispatch_record *record = &page.records[i];
+        DISPATCH_TRY(describe_stored(call, record->name, record->plain, &out->keys[i]));
     }
     out->n_keys = page.count;
     out->has_more = page.has_more;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* ---- Changing versions ---- */
@@ -354,45 +359,45 @@ struct edit {
     uint32_t version;
     uint64_t issued_unix_ms; /* The time of the call, or of the owner's signature. */
     /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
-    enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
-                                        struct status *why);
+    enum dispatch_record_action (*apply)(const struct edit *edit, struct key_record *record,
+                                         struct status *why);
     /* Of a rotation: the request's generation if is_named, otherwise this node's newest. */
     uint32_t generation;
     bool is_named;
     bool confirms_reuse;
     bool is_by_owner;
-    const struct service_worker *worker;
+    const struct dispatch_worker *worker;
 };
 
 static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-static enum service_record_action edit_cb(const void *ctx, struct service_call *call,
-                                          const struct service_value *latest, struct span *next) {
+static enum dispatch_record_action edit_cb(const void *ctx, struct dispatch_call *call,
+                                           const struct dispatch_value *latest, struct span *next) {
     const struct edit *edit = ctx;
     struct key_record record = { 0 };
     if (!latest->is_found) {
         key_use_explain_missing(&call->why);
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (!key_use_parse(latest->plain, &record, &call->why)) {
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     const struct key_record before = record;
-    enum service_record_action action = edit->apply(edit, &record, &call->why);
+    enum dispatch_record_action action = edit->apply(edit, &record, &call->why);
     if (record.newest_version != before.newest_version ||
         record.lowest_enabled_version != before.lowest_enabled_version) {
         record.changed_unix_ms = later(call->now_unix_ms, record.changed_unix_ms + 1);
     }
-    return action == SERVICE_RECORD_PUT ? put(call, &record, next) : action;
+    return action == DISPATCH_RECORD_PUT ? put(call, &record, next) : action;
 }
 
-static enum service_outcome edit_key(struct service_worker *worker, struct service_call *call,
-                                     const struct edit *edit, Novakms__V1__KeyInfo **out) {
+static enum dispatch_outcome edit_key(struct dispatch_worker *worker, struct dispatch_call *call,
+                                      const struct edit *edit, Novakms__V1__KeyInfo **out) {
     /* A full quota must not keep a key in a leaked generation. A record grows by one run for each. */
-    const struct service_record_change change = {
-        .id = { SERVICE_RECORD_KEY, span_str(edit->name) },
+    const struct dispatch_record_change change = {
+        .id = { DISPATCH_RECORD_KEY, span_str(edit->name) },
         .describe = describe_cb,
         .decide = edit_cb,
         .ctx = edit,
@@ -400,28 +405,28 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
         .has_priority = edit->is_by_owner,
         .detail = edit->confirms_reuse ? SPAN_LIT("confirm_reuse=yes") : SPAN_EMPTY,
     };
-    struct service_record_changed changed = { 0 };
+    struct dispatch_record_changed changed = { 0 };
     if (!check_own_record(change.id.name, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+    DISPATCH_TRY(dispatch_record_change(worker, call, &change, &changed));
     return describe_stored(call, edit->name, changed.plain, out);
 }
 
-static enum service_record_action rotate(const struct edit *edit, struct key_record *record,
-                                         struct status *why) {
+static enum dispatch_record_action rotate(const struct edit *edit, struct key_record *record,
+                                          struct status *why) {
     if (edit->version != 0 && edit->version != record->newest_version) {
         status_set(why, STATUS_FAILED_PRECONDITION,
                    "from_version: is %" PRIu32 "; the key's newest version is %" PRIu32,
                    edit->version, record->newest_version);
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (record->newest_version == KEY_RECORD_VERSION_MAX) {
         status_set(
             why, STATUS_FAILED_PRECONDITION,
             "name: the key has %u versions, the most that a key can have; create another key",
             KEY_RECORD_VERSION_MAX);
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     const uint32_t previous = key_record_newest_generation(record);
     if (edit->is_named && edit->generation < previous) {
@@ -429,7 +434,7 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
                    "generation: is %" PRIu32 ", but the key's newest version already has "
                    "generation %" PRIu32,
                    edit->generation, previous);
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (!edit->confirms_reuse && may_reuse_number(edit->worker, edit->issued_unix_ms, previous)) {
         /* Not FAILED_PRECONDITION, which callers take to mean that another instance has rotated. */
@@ -441,16 +446,17 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
                    " if it is new. " KEY_USE_ADVICE,
                    record->newest_version + 1, record->newest_version,
                    keys_apps_newest(edit->worker->keys));
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     /* This node may not use the previous version's generation yet. */
     key_record_add_version(record, edit->generation > previous ? edit->generation : previous);
-    return SERVICE_RECORD_PUT;
+    return DISPATCH_RECORD_PUT;
 }
 
-enum service_outcome service_rotate_key(struct service_worker *worker, struct service_call *call,
-                                        const Novakms__V1__RotateKeyRequest *in,
-                                        Novakms__V1__RotateKeyResponse *out) {
+enum dispatch_outcome named_keys_rotate_key(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const Novakms__V1__RotateKeyRequest *in,
+                                            Novakms__V1__RotateKeyResponse *out) {
     const bool is_named = in->optional_generation_case ==
                           NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
     const struct edit edit = {
@@ -466,33 +472,33 @@ enum service_outcome service_rotate_key(struct service_worker *worker, struct se
     if (edit.confirms_reuse && (!is_named || in->from_version == 0)) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "confirm_reuse: needs from_version and generation");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    if (!service_check_generation(edit.generation, &call->why) ||
-        !service_check_in_use(worker, edit.generation, &call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_generation(edit.generation, &call->why) ||
+        !dispatch_check_in_use(worker, edit.generation, &call->why)) {
+        return DISPATCH_FAILED;
     }
     return edit_key(worker, call, &edit, &out->key);
 }
 
-static enum service_outcome fail_no_version(struct service_call *call) {
+static enum dispatch_outcome fail_no_version(struct dispatch_call *call) {
     status_set(&call->why, STATUS_INVALID_ARGUMENT, "version: is required; it must be 1 or more");
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }
 
 /* A request records its time even if it changes no version, so that an older request of the
  * opposite kind cannot take effect afterwards. */
-static enum service_record_action note_issued(const struct edit *edit, bool changes_versions,
-                                              uint64_t *last_unix_ms) {
+static enum dispatch_record_action note_issued(const struct edit *edit, bool changes_versions,
+                                               uint64_t *last_unix_ms) {
     const bool is_repeated = !changes_versions && edit->issued_unix_ms <= *last_unix_ms;
     *last_unix_ms = later(*last_unix_ms, edit->issued_unix_ms);
-    return is_repeated ? SERVICE_RECORD_KEEP : SERVICE_RECORD_PUT;
+    return is_repeated ? DISPATCH_RECORD_KEEP : DISPATCH_RECORD_PUT;
 }
 
-static enum service_record_action disable(const struct edit *edit, struct key_record *record,
-                                          struct status *why) {
+static enum dispatch_record_action disable(const struct edit *edit, struct key_record *record,
+                                           struct status *why) {
     if (!key_use_check_exists(record, edit->version, why)) {
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     const bool changes_versions = edit->version >= record->lowest_enabled_version;
     if (changes_versions) {
@@ -503,9 +509,10 @@ static enum service_record_action disable(const struct edit *edit, struct key_re
     return note_issued(edit, changes_versions, &record->disabled_unix_ms);
 }
 
-enum service_outcome service_disable_key(struct service_worker *worker, struct service_call *call,
-                                         const Novakms__V1__DisableKeyRequest *in,
-                                         Novakms__V1__DisableKeyResponse *out) {
+enum dispatch_outcome named_keys_disable_key(struct dispatch_worker *worker,
+                                             struct dispatch_call *call,
+                                             const Novakms__V1__DisableKeyRequest *in,
+                                             Novakms__V1__DisableKeyResponse *out) {
     const struct edit edit = { .name = in->name,
                                .version = in->version,
                                .issued_unix_ms = call->now_unix_ms,
@@ -513,17 +520,17 @@ enum service_outcome service_disable_key(struct service_worker *worker, struct s
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, &out->key);
 }
 
-static enum service_record_action refuse_outdated(const char *change, struct status *why) {
+static enum dispatch_record_action refuse_outdated(const char *change, struct status *why) {
     status_set(why, STATUS_FAILED_PRECONDITION,
                "the key was %s after this request was issued; sign a new request", change);
-    return SERVICE_RECORD_REFUSE;
+    return DISPATCH_RECORD_REFUSE;
 }
 
-static enum service_record_action owner_disable(const struct edit *edit, struct key_record *record,
-                                                struct status *why) {
+static enum dispatch_record_action owner_disable(const struct edit *edit, struct key_record *record,
+                                                 struct status *why) {
     const bool changes_versions = edit->version >= record->lowest_enabled_version;
     if (!key_use_check_exists(record, edit->version, why)) {
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (changes_versions && edit->issued_unix_ms <= record->enabled_unix_ms) {
         return refuse_outdated("enabled", why);
@@ -533,11 +540,11 @@ static enum service_record_action owner_disable(const struct edit *edit, struct 
     return note_issued(edit, changes_versions, &record->disabled_unix_ms);
 }
 
-static enum service_record_action owner_enable(const struct edit *edit, struct key_record *record,
-                                               struct status *why) {
+static enum dispatch_record_action owner_enable(const struct edit *edit, struct key_record *record,
+                                                struct status *why) {
     const bool changes_versions = edit->version < record->lowest_enabled_version;
     if (!key_use_check_exists(record, edit->version, why)) {
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (changes_versions && edit->issued_unix_ms <= record->disabled_unix_ms) {
         return refuse_outdated("disabled", why);
@@ -547,9 +554,10 @@ static enum service_record_action owner_enable(const struct edit *edit, struct k
     return note_issued(edit, changes_versions, &record->enabled_unix_ms);
 }
 
-enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
-                                        const struct service_key_switch *in,
-                                        Novakms__V1__KeyInfo **out) {
+enum dispatch_outcome named_keys_switch_key(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const struct named_keys_key_switch *in,
+                                            Novakms__V1__KeyInfo **out) {
     const struct edit edit = { .name = in->name,
                                .version = in->version,
                                .issued_unix_ms = in->issued_unix_ms,

@@ -5,27 +5,27 @@
 
 #include "dispatch/call.h"
 
-SERVICE_HANDLER(create_key, CreateKeyRequest, CreateKeyResponse);
-SERVICE_HANDLER(describe_key, DescribeKeyRequest, DescribeKeyResponse);
-SERVICE_HANDLER(list_keys, ListKeysRequest, ListKeysResponse);
-SERVICE_HANDLER(rotate_key, RotateKeyRequest, RotateKeyResponse);
-SERVICE_HANDLER(disable_key, DisableKeyRequest, DisableKeyResponse);
-SERVICE_HANDLER(encrypt, EncryptRequest, EncryptResponse);
-SERVICE_HANDLER(decrypt, DecryptRequest, DecryptResponse);
-SERVICE_HANDLER(rewrap, RewrapRequest, RewrapResponse);
-SERVICE_HANDLER(generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse);
-SERVICE_HANDLER(batch_encrypt, BatchCipherRequest, BatchCipherResponse);
-SERVICE_HANDLER(batch_decrypt, BatchCipherRequest, BatchCipherResponse);
-SERVICE_HANDLER(batch_rewrap, BatchCipherRequest, BatchCipherResponse);
-SERVICE_HANDLER(sign, SignRequest, SignResponse);
-SERVICE_HANDLER(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse);
-SERVICE_HANDLER(sign_schnorr, SignSchnorrRequest, SignSchnorrResponse);
-SERVICE_HANDLER(get_schnorr_key, GetSchnorrKeyRequest, GetSchnorrKeyResponse);
-SERVICE_HANDLER(compute_mac, ComputeMacRequest, ComputeMacResponse);
-SERVICE_HANDLER(verify_mac, VerifyMacRequest, VerifyMacResponse);
-SERVICE_HANDLER(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
+DISPATCH_HANDLER(named_keys_create_key, CreateKeyRequest, CreateKeyResponse);
+DISPATCH_HANDLER(named_keys_describe_key, DescribeKeyRequest, DescribeKeyResponse);
+DISPATCH_HANDLER(named_keys_list_keys, ListKeysRequest, ListKeysResponse);
+DISPATCH_HANDLER(named_keys_rotate_key, RotateKeyRequest, RotateKeyResponse);
+DISPATCH_HANDLER(named_keys_disable_key, DisableKeyRequest, DisableKeyResponse);
+DISPATCH_HANDLER(named_keys_encrypt, EncryptRequest, EncryptResponse);
+DISPATCH_HANDLER(named_keys_decrypt, DecryptRequest, DecryptResponse);
+DISPATCH_HANDLER(named_keys_rewrap, RewrapRequest, RewrapResponse);
+DISPATCH_HANDLER(named_keys_generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse);
+DISPATCH_HANDLER(named_keys_batch_encrypt, BatchCipherRequest, BatchCipherResponse);
+DISPATCH_HANDLER(named_keys_batch_decrypt, BatchCipherRequest, BatchCipherResponse);
+DISPATCH_HANDLER(named_keys_batch_rewrap, BatchCipherRequest, BatchCipherResponse);
+DISPATCH_HANDLER(named_keys_sign, SignRequest, SignResponse);
+DISPATCH_HANDLER(named_keys_get_public_key, GetPublicKeyRequest, GetPublicKeyResponse);
+DISPATCH_HANDLER(named_keys_sign_schnorr, SignSchnorrRequest, SignSchnorrResponse);
+DISPATCH_HANDLER(named_keys_get_schnorr_key, GetSchnorrKeyRequest, GetSchnorrKeyResponse);
+DISPATCH_HANDLER(named_keys_compute_mac, ComputeMacRequest, ComputeMacResponse);
+DISPATCH_HANDLER(named_keys_verify_mac, VerifyMacRequest, VerifyMacResponse);
+DISPATCH_HANDLER(named_keys_get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
 
-struct service_key_switch {
+struct named_keys_key_switch {
     const char *name;
     uint32_t version; /* Enable this and all newer versions, or disable this and all older ones. */
     bool is_enable;
@@ -33,7 +33,8 @@ struct service_key_switch {
 };
 
 /* Changes a key of call->caller->app_id. *out lives in the arena. FAILED_PRECONDITION if that would undo a
- * change that was issued later, so a request may be repeated safely. Otherwise as service_disable_key. */
-enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
-                                        const struct service_key_switch *in,
-                                        Novakms__V1__KeyInfo **out);
+ * change that was issued later, so a request may be repeated safely. Otherwise as named_keys_disable_key. */
+enum dispatch_outcome named_keys_switch_key(struct dispatch_worker *worker,
+                                            struct dispatch_call *call,
+                                            const struct named_keys_key_switch *in,
+                                            Novakms__V1__KeyInfo **out);

@@ -60,7 +60,7 @@ static json_t *statement_json(const Novakms__V1__GetPublicKeyResponse *key) {
                                      key->version };
     memcpy(statement.kms_registry.bytes, key->kms_registry.data, WALLET_BYTES);
     memcpy(statement.signature.bytes, key->signature.data, ETH_SIGNATURE_BYTES);
-    struct rc rc = public_key_statement_set(&statement, &id, service_span(key->public_key));
+    struct rc rc = public_key_statement_set(&statement, &id, dispatch_span(key->public_key));
     return rc.err == E_OK ? public_key_to_json(&statement) : NULL;
 }
 

@@ -37,8 +37,8 @@ static bool check_digest(const char *field, struct span digest, struct status *w
     return false;
 }
 
-static enum service_outcome check_sign(const struct key_use *use,
-                                       const Novakms__V1__SignRequest *in) {
+static enum dispatch_outcome check_sign(const struct key_use *use,
+                                        const Novakms__V1__SignRequest *in) {
     enum named_key_type type = use->record.type;
     struct status *why = &use->call->why;
     bool is_digest = in->is_digest || type == NAMED_KEY_SECP256K1;
@@ -48,40 +48,40 @@ static enum service_outcome check_sign(const struct key_use *use,
     if (is_digest && type == NAMED_KEY_ED25519) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "is_digest: a key of type ed25519 signs the message itself");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    if (is_digest && !check_digest("input", service_span(in->input), why)) {
-        return SERVICE_FAILED;
+    if (is_digest && !check_digest("input", dispatch_span(in->input), why)) {
+        return DISPATCH_FAILED;
     }
-    return key_use_check_length("input", in->input.len, MESSAGE_BYTES_MAX, why) ? SERVICE_ANSWERED
-                                                                                : SERVICE_FAILED;
+    return key_use_check_length("input", in->input.len, MESSAGE_BYTES_MAX, why) ? DISPATCH_ANSWERED
+                                                                                : DISPATCH_FAILED;
 }
 
-enum service_outcome service_sign(struct service_worker *worker, struct service_call *call,
-                                  const Novakms__V1__SignRequest *in,
-                                  Novakms__V1__SignResponse *out) {
+enum dispatch_outcome named_keys_sign(struct dispatch_worker *worker, struct dispatch_call *call,
+                                      const Novakms__V1__SignRequest *in,
+                                      Novakms__V1__SignResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
-    SERVICE_TRY(key_use_take_selector(&use));
+    DISPATCH_TRY(key_use_take_selector(&use));
     if (use.has_selector) {
-        SERVICE_TRY(key_use_read(&use, false));
-        SERVICE_TRY(check_sign(&use, in));
-        SERVICE_TRY(key_use_resolve(&use, in->version));
+        DISPATCH_TRY(key_use_read(&use, false));
+        DISPATCH_TRY(check_sign(&use, in));
+        DISPATCH_TRY(key_use_resolve(&use, in->version));
     }
     /* The turn comes first: under load most calls are queued, and would read the record twice. */
-    SERVICE_TRY(service_take_turn(worker, call));
-    SERVICE_TRY(key_use_read(&use, false));
-    SERVICE_TRY(check_sign(&use, in));
-    SERVICE_TRY(key_use_select(&use, in->version, &id));
-    SERVICE_TRY(key_use_derive(&use, &id, &key));
+    DISPATCH_TRY(dispatch_take_turn(worker, call));
+    DISPATCH_TRY(key_use_read(&use, false));
+    DISPATCH_TRY(check_sign(&use, in));
+    DISPATCH_TRY(key_use_select(&use, in->version, &id));
+    DISPATCH_TRY(key_use_derive(&use, &id, &key));
     const struct span public_key = named_key_public(&key->key);
     uint8_t *bytes = arena_take(call->arena, NAMED_KEY_SIGNATURE_BYTES_MAX + public_key.len);
     struct rc rc = bytes == NULL ? ERR(NOMEM)
-                                 : named_key_sign(&key->key, service_span(in->input),
+                                 : named_key_sign(&key->key, dispatch_span(in->input),
                                                   in->is_digest != 0, bytes, &out->signature.len);
     if (bytes == NULL || rc.err != E_OK) {
-        return service_fail_internal(call, rc);
+        return dispatch_fail_internal(call, rc);
     }
     out->signature.data = bytes;
     out->public_key =
@@ -89,7 +89,7 @@ enum service_outcome service_sign(struct service_worker *worker, struct service_
     memcpy(out->public_key.data, public_key.ptr, public_key.len);
     out->version = id.version;
     out->type = (Novakms__V1__KeyType)id.type;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* ---- BIP 340 ---- */
@@ -110,24 +110,24 @@ static bool check_tweak(const struct schnorr_tweak *tweak, struct status *why) {
     return true;
 }
 
-static enum service_outcome read_schnorr_key(struct key_use *use) {
-    SERVICE_TRY(key_use_read(use, false));
+static enum dispatch_outcome read_schnorr_key(struct key_use *use) {
+    DISPATCH_TRY(key_use_read(use, false));
     return use->record.type == NAMED_KEY_SECP256K1
-               ? SERVICE_ANSWERED
+               ? DISPATCH_ANSWERED
                : key_use_fail_type(use, "be used for BIP 340, which needs secp256k1");
 }
 
-/* Takes a turn and finds the key, in the same order as service_sign. */
-static enum service_outcome use_schnorr_key(struct key_use *use, uint32_t version,
-                                            struct named_key_id *id, struct keys_named_key **key) {
-    SERVICE_TRY(key_use_take_selector(use));
+/* Takes a turn and finds the key, in the same order as named_keys_sign. */
+static enum dispatch_outcome use_schnorr_key(struct key_use *use, uint32_t version,
+                                             struct named_key_id *id, struct keys_named_key **key) {
+    DISPATCH_TRY(key_use_take_selector(use));
     if (use->has_selector) {
-        SERVICE_TRY(read_schnorr_key(use));
-        SERVICE_TRY(key_use_resolve(use, version));
+        DISPATCH_TRY(read_schnorr_key(use));
+        DISPATCH_TRY(key_use_resolve(use, version));
     }
-    SERVICE_TRY(service_take_turn(use->worker, use->call));
-    SERVICE_TRY(read_schnorr_key(use));
-    SERVICE_TRY(key_use_select(use, version, id));
+    DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
+    DISPATCH_TRY(read_schnorr_key(use));
+    DISPATCH_TRY(key_use_select(use, version, id));
     return key_use_derive(use, id, key);
 }
 
@@ -150,55 +150,56 @@ static RC sign_schnorr(struct named_key *key, const struct schnorr_tweak *tweak,
     return rc;
 }
 
-enum service_outcome service_sign_schnorr(struct service_worker *worker, struct service_call *call,
-                                          const Novakms__V1__SignSchnorrRequest *in,
-                                          Novakms__V1__SignSchnorrResponse *out) {
+enum dispatch_outcome named_keys_sign_schnorr(struct dispatch_worker *worker,
+                                              struct dispatch_call *call,
+                                              const Novakms__V1__SignSchnorrRequest *in,
+                                              Novakms__V1__SignSchnorrResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
-    const struct schnorr_tweak tweak = { in->is_taproot != 0, service_span(in->script_root) };
-    const struct span digest = service_span(in->digest);
+    const struct schnorr_tweak tweak = { in->is_taproot != 0, dispatch_span(in->script_root) };
+    const struct span digest = dispatch_span(in->digest);
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
     if (!check_digest("digest", digest, &call->why) || !check_tweak(&tweak, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(use_schnorr_key(&use, in->version, &id, &key));
+    DISPATCH_TRY(use_schnorr_key(&use, in->version, &id, &key));
     struct schnorr_result *made = arena_take(call->arena, sizeof(*made));
     const struct rc rc = made == NULL ? ERR(NOMEM) : sign_schnorr(&key->key, &tweak, digest, made);
     if (made == NULL || rc.err != E_OK) {
-        return service_fail_internal(call, rc);
+        return dispatch_fail_internal(call, rc);
     }
     memcpy(made->point, key->key.public_key, sizeof(made->point));
     out->signature = (ProtobufCBinaryData){ sizeof(made->signature), made->signature };
     out->version = id.version;
     out->public_key = (ProtobufCBinaryData){ sizeof(made->point), made->point };
     out->x_only_key = (ProtobufCBinaryData){ sizeof(made->x_only.x), made->x_only.x };
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_get_schnorr_key(struct service_worker *worker,
-                                             struct service_call *call,
-                                             const Novakms__V1__GetSchnorrKeyRequest *in,
-                                             Novakms__V1__GetSchnorrKeyResponse *out) {
+enum dispatch_outcome named_keys_get_schnorr_key(struct dispatch_worker *worker,
+                                                 struct dispatch_call *call,
+                                                 const Novakms__V1__GetSchnorrKeyRequest *in,
+                                                 Novakms__V1__GetSchnorrKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
-    const struct schnorr_tweak tweak = { in->is_taproot != 0, service_span(in->script_root) };
+    const struct schnorr_tweak tweak = { in->is_taproot != 0, dispatch_span(in->script_root) };
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
     if (!check_tweak(&tweak, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(use_schnorr_key(&use, in->version, &id, &key));
+    DISPATCH_TRY(use_schnorr_key(&use, in->version, &id, &key));
     struct schnorr_result *made = arena_take(call->arena, sizeof(*made));
     const struct rc rc =
         made == NULL ? ERR(NOMEM)
                      : schnorr_public_of_point(named_key_public(&key->key), &tweak, &made->x_only);
     if (made == NULL || rc.err != E_OK) {
-        return service_fail_internal(call, rc);
+        return dispatch_fail_internal(call, rc);
     }
     if (schnorr_address(in->network, made->x_only.x, made->address).err != E_OK) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "network: is %d; it must be mainnet, testnet, signet or regtest",
                    (int)in->network);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     memcpy(made->point, key->key.public_key, sizeof(made->point));
     out->version = id.version;
@@ -208,7 +209,7 @@ enum service_outcome service_get_schnorr_key(struct service_worker *worker,
     if (tweak.is_taproot) { /* BIP 341 advises against outputs of an untweaked key. */
         out->address = made->address;
     }
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* ---- Public keys ---- */
@@ -220,7 +221,7 @@ struct published {
 };
 
 /* A statement is deterministic, so its signature is cached with the key. */
-static RC make_statement(const struct service_worker *worker, const struct named_key_id *id,
+static RC make_statement(const struct dispatch_worker *worker, const struct named_key_id *id,
                          struct keys_named_key *key, struct published *out) {
     struct public_key_statement *statement = &out->statement;
     *statement = (struct public_key_statement){ .chain_id = worker->shared->chain_id,
@@ -237,66 +238,66 @@ static RC make_statement(const struct service_worker *worker, const struct named
     return public_key_format(id->type, public_key_of(statement), &out->texts);
 }
 
-static enum service_outcome publish(struct key_use *use, uint32_t version,
-                                    Novakms__V1__GetPublicKeyResponse *out) {
+static enum dispatch_outcome publish(struct key_use *use, uint32_t version,
+                                     Novakms__V1__GetPublicKeyResponse *out) {
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
     if (named_key_public_len(use->record.type) == 0) {
         return key_use_fail_type(use, "have a public key");
     }
-    SERVICE_TRY(key_use_resolve(use, version));
-    SERVICE_TRY(key_use_select(use, version, &id));
-    SERVICE_TRY(service_take_turn(use->worker, use->call));
-    SERVICE_TRY(key_use_derive(use, &id, &key));
+    DISPATCH_TRY(key_use_resolve(use, version));
+    DISPATCH_TRY(key_use_select(use, version, &id));
+    DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
+    DISPATCH_TRY(key_use_derive(use, &id, &key));
     struct published *made = arena_take(use->call->arena, sizeof(*made));
     struct rc rc = made == NULL ? ERR(NOMEM) : make_statement(use->worker, &id, key, made);
     if (made == NULL || rc.err != E_OK) {
-        return service_fail_internal(use->call, rc);
+        return dispatch_fail_internal(use->call, rc);
     }
     struct public_key_statement *statement = &made->statement;
     out->chain_id = statement->chain_id;
-    out->kms_registry = service_bytes(wallet_span(&statement->kms_registry));
+    out->kms_registry = dispatch_bytes(wallet_span(&statement->kms_registry));
     out->generation = id.generation;
     out->app_id = id.app_id;
     out->name = statement->name;
     out->type = (Novakms__V1__KeyType)id.type;
     out->version = id.version;
-    out->public_key = service_bytes(public_key_of(statement));
+    out->public_key = dispatch_bytes(public_key_of(statement));
     out->signature = (ProtobufCBinaryData){ ETH_SIGNATURE_BYTES, statement->signature.bytes };
     out->pem = made->texts.pem;
     out->jwk = made->texts.jwk;
     out->address = made->texts.address;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
-enum service_outcome service_get_public_key(struct service_worker *worker,
-                                            struct service_call *call,
-                                            const Novakms__V1__GetPublicKeyRequest *in,
-                                            Novakms__V1__GetPublicKeyResponse *out) {
+enum dispatch_outcome named_keys_get_public_key(struct dispatch_worker *worker,
+                                                struct dispatch_call *call,
+                                                const Novakms__V1__GetPublicKeyRequest *in,
+                                                Novakms__V1__GetPublicKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
-    SERVICE_TRY(key_use_take_selector(&use));
-    SERVICE_TRY(key_use_read(&use, false));
+    DISPATCH_TRY(key_use_take_selector(&use));
+    DISPATCH_TRY(key_use_read(&use, false));
     return publish(&use, in->version, out);
 }
 
-enum service_outcome service_get_published_key(struct service_worker *worker,
-                                               struct service_call *call,
-                                               const Novakms__V1__GetPublishedKeyRequest *in,
-                                               Novakms__V1__GetPublicKeyResponse *out) {
+enum dispatch_outcome named_keys_get_published_key(struct dispatch_worker *worker,
+                                                   struct dispatch_call *call,
+                                                   const Novakms__V1__GetPublishedKeyRequest *in,
+                                                   Novakms__V1__GetPublicKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     if (in->app_id == 0 || !record_has_internal(in->app_id)) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT, "app_id: must be 1 to 2^61 - 1");
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(key_use_find(&use, false));
+    DISPATCH_TRY(key_use_find(&use, false));
     if (use.is_found && use.record.is_public) {
         return publish(&use, in->version, out);
     }
     /* A private key waits for the same confirmation as a missing one, and has the same errors. */
-    SERVICE_TRY(key_use_find(&use, true));
+    DISPATCH_TRY(key_use_find(&use, true));
     if (use.is_found && use.record.is_public) {
         return publish(&use, in->version, out);
     }
     status_set(&call->why, STATUS_NOT_FOUND, "name: the app has no public key of that name");
-    return SERVICE_FAILED;
+    return DISPATCH_FAILED;
 }

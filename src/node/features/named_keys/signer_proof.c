@@ -8,7 +8,8 @@
 
 static RC sign_tls_key(const struct method_call *m, uint32_t generation, struct eth_signature *out,
                        struct status *why) {
-    const struct service_worker *worker = service_kms_worker(m->env->workers[m->worker_idx].kms);
+    const struct dispatch_worker *worker =
+        dispatch_runner_worker(m->env->workers[m->worker_idx].kms);
     const struct tls *tls = rpc_call_tls(m->rpc);
     const struct named_key *signer = NULL;
     ENSURE(tls != NULL, INVALID);

@@ -52,7 +52,7 @@ static bool check_submission(struct recovery *r, const struct recovery_submissio
 /* Only the contract tells which generations are genuine. */
 static bool check_contract(const struct recovery *r, const struct share_text *text,
                            const struct recovery_generations *now, struct status *why) {
-    const struct wallet *own = &service_status_cfg(r->cfg.status)->kms_generations;
+    const struct wallet *own = &state_status_cfg(r->cfg.status)->kms_generations;
     char wallet[WALLET_TEXT_BYTES];
     if (text->generation == 0) {
         return true;
@@ -245,11 +245,11 @@ bool recovery_give(struct recovery *recovery, const struct recovery_submission *
 
 /* Later backups may lack data that earlier ones have, so they must not replace them. */
 static bool begin_history(const struct recovery *r, struct status *why) {
-    uint8_t hash[SERVICE_HASH_BYTES];
-    service_status_master_hash(r->cfg.status, hash);
-    const struct service_own own = { r->cfg.shared, hash,
-                                     service_clock_unix_ms(r->cfg.shared->clock, clock_mono_ms()) };
-    struct rc rc = service_history_renew(&own);
+    uint8_t hash[STATE_HASH_BYTES];
+    state_status_master_hash(r->cfg.status, hash);
+    const struct state_own own = { r->cfg.shared, hash,
+                                   state_clock_unix_ms(r->cfg.shared->clock, clock_mono_ms()) };
+    struct rc rc = state_history_renew(&own);
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAVAILABLE, "the new history of the data could not be recorded: %s",
                    err_name(rc.err));
@@ -261,13 +261,13 @@ static bool begin_history(const struct recovery *r, struct status *why) {
  * that key derivation is not interrupted. */
 static bool end_hold(const struct recovery *r, struct span hold, const char *reason,
                      struct status *why) {
-    const struct service_shared *shared = r->cfg.shared;
+    const struct state_shared *shared = r->cfg.shared;
     uint8_t id[REPLICA_HOLD_BYTES];
     struct replica_now now;
     if (!begin_history(r, why)) {
         return false;
     }
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     bool is_same =
         replica_is_held(shared->replica, id) && span_equal(hold, (struct span){ id, sizeof(id) });
     const struct adoption_data claim = { .source = ADOPTION_FROM_OWNER,
@@ -275,7 +275,7 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
     bool is_ready = replica_in_service(shared->replica, why) &&
                     replica_is_level(shared->replica, &now, why) &&
                     replica_end_hold(shared->replica, &claim);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     if (!is_same) {
         status_set(why, STATUS_FAILED_PRECONDITION,
                    "hold_id: this node is not awaiting a restore for that recovery");
@@ -293,13 +293,13 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
 }
 
 void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count) {
-    struct service_kv *kv = recovery->cfg.shared->kv;
+    struct state_store *kv = recovery->cfg.shared->kv;
     struct store_stats all;
     struct store_stats own;
-    const struct store *store = service_kv_lock(kv);
+    const struct store *store = state_store_lock(kv);
     store_stats(store, &all);
     store_app_stats(store, AUTH_APP_ID_CLUSTER, &own);
-    service_kv_unlock(kv, false);
+    state_store_unlock(kv, false);
     *app_count = all.namespace_count - (own.bytes > 0 ? 1 : 0);
     *record_count = all.key_count - own.key_count;
 }
@@ -321,11 +321,11 @@ bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_los
 }
 
 bool recovery_restored(struct recovery *recovery, struct status *why) {
-    const struct service_shared *shared = recovery->cfg.shared;
+    const struct state_shared *shared = recovery->cfg.shared;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     bool is_held = replica_is_held(shared->replica, hold);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return !is_held ||
            end_hold(recovery, (struct span){ hold, sizeof(hold) }, "a backup was restored", why);
 }

@@ -98,13 +98,13 @@ bool recovery_check(const struct recovery *recovery, const struct recovery_proof
  * that it is no member issues no shares, because revoking a version retires its list of custodians. */
 static bool find_secret(const struct recovery *r, bool accepts_stranded,
                         uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
-    const struct service_readiness *readiness = r->cfg.shared->readiness;
-    const bool is_stranded = service_is_stranded(readiness);
-    service_status_master_hash(r->cfg.status, hash);
-    if (accepts_stranded && is_stranded && !service_has_standing(readiness, STANDING_EXCLUDED)) {
+    const struct state_readiness *readiness = r->cfg.shared->readiness;
+    const bool is_stranded = state_is_stranded(readiness);
+    state_status_master_hash(r->cfg.status, hash);
+    if (accepts_stranded && is_stranded && !state_has_standing(readiness, STANDING_EXCLUDED)) {
         return true;
     }
-    if (service_readiness_admits(readiness) && is_set(hash, KEYS_HASH_BYTES)) {
+    if (state_readiness_admits(readiness) && is_set(hash, KEYS_HASH_BYTES)) {
         return true;
     }
     status_set(why, STATUS_FAILED_PRECONDITION, "this node is not in service; try another node");
@@ -173,14 +173,14 @@ static bool choose_generation(const struct recovery *r, struct recovery_share *s
     if (text->generation != 0) {
         memcpy(text->generation_hash, share->is_pending ? now.pending_hash : now.newest_hash,
                sizeof(text->generation_hash));
-        text->kms_generations = service_status_cfg(r->cfg.status)->kms_generations;
+        text->kms_generations = state_status_cfg(r->cfg.status)->kms_generations;
     }
     return !share->is_pending || now.pending != 0 || fail_not_pending(why);
 }
 
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
                     struct status *why) {
-    const struct service_status_cfg *cfg = service_status_cfg(recovery->cfg.status);
+    const struct state_status_cfg *cfg = state_status_cfg(recovery->cfg.status);
     struct share_text text = { .chain_id = cfg->chain_id,
                                .kms_registry = cfg->kms_registry,
                                .app_registry = cfg->app_registry,
@@ -225,7 +225,7 @@ bool recovery_check_share(const struct recovery *recovery, const struct recovery
                           struct recovery_proven *out, struct status *why) {
     struct recovery_generations now;
     *out = (struct recovery_proven){ .number = proof->number, .now_ms = proof->now_ms };
-    service_status_master_hash(recovery->cfg.status, out->root);
+    state_status_master_hash(recovery->cfg.status, out->root);
     if (proof->secret_hash.len != 0 && proof->secret_hash.len != KEYS_HASH_BYTES) {
         status_set(why, STATUS_INVALID_ARGUMENT, "secret_hash: has %zu bytes; it must have %d",
                    proof->secret_hash.len, KEYS_HASH_BYTES);
@@ -248,10 +248,10 @@ bool recovery_check_share(const struct recovery *recovery, const struct recovery
 
 bool recovery_confirm(struct recovery *recovery, const struct recovery_proven *proof,
                       struct status *why) {
-    const struct service_shared *shared = recovery->cfg.shared;
+    const struct state_shared *shared = recovery->cfg.shared;
     const struct marks marks = { .shared = shared,
                                  .custodians = &recovery->cfg.custodians,
-                                 .now_unix_ms = service_clock_unix_ms(shared->clock, proof->now_ms),
+                                 .now_unix_ms = state_clock_unix_ms(shared->clock, proof->now_ms),
                                  .root = proof->root,
                                  .generation = proof->generation,
                                  .hash = proof->hash };

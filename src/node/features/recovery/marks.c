@@ -49,13 +49,13 @@ static void write_key(const struct marks *marks, const char *list, uint32_t idx,
 /* The store belongs to one generation 0. The mark of a later generation has the secret's hash as its value. */
 static bool is_marked(const struct marks *marks, struct span key) {
     if (marks->generation == 0) {
-        return service_kv_holds(marks->shared->kv, AUTH_APP_ID_CLUSTER, key, marks->now_unix_ms);
+        return state_store_holds(marks->shared->kv, AUTH_APP_ID_CLUSTER, key, marks->now_unix_ms);
     }
-    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    const struct state_own own = { marks->shared, marks->root, marks->now_unix_ms };
     struct span value = SPAN_EMPTY;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, ARENA_BYTES_MAX);
-    return service_own_get(&own, key, &arena, &value).err == E_OK &&
+    return state_own_get(&own, key, &arena, &value).err == E_OK &&
            span_equal(value, (struct span){ marks->hash, KEYS_HASH_BYTES });
 }
 
@@ -79,9 +79,9 @@ RC marks_set(const struct marks *marks, uint32_t number) {
     ASSERT(number >= 1 && number <= marks->custodians->count);
     TRY(name_list(marks->custodians, list));
     write_key(marks, list, number - 1, key);
-    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    const struct state_own own = { marks->shared, marks->root, marks->now_unix_ms };
     const struct span hash = { marks->hash, KEYS_HASH_BYTES };
-    return service_own_put(&own, span_str(key), marks->generation == 0 ? SPAN_LIT("1") : hash);
+    return state_own_put(&own, span_str(key), marks->generation == 0 ? SPAN_LIT("1") : hash);
 }
 
 /* A key ends with its custodian's recipient. */
@@ -101,14 +101,14 @@ static bool is_listed(const struct custodians *custodians, struct span key) {
 bool marks_have_former(const struct marks *marks) {
     char prefix[KEY_BYTES];
     (void)write_prefix(marks, prefix);
-    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .prefix = span_str(prefix),
-                                            .now_unix_ms = marks->now_unix_ms,
-                                            .limit = SEARCHED_COUNT_MAX };
-    struct service_kv_page page = { 0 };
+    const struct state_store_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                             .prefix = span_str(prefix),
+                                             .now_unix_ms = marks->now_unix_ms,
+                                             .limit = SEARCHED_COUNT_MAX };
+    struct state_store_page page = { 0 };
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, 2 * ARENA_BYTES_MAX);
-    const bool is_read = service_kv_list(marks->shared->kv, &range, &arena, &page).err == E_OK;
+    const bool is_read = state_store_list(marks->shared->kv, &range, &arena, &page).err == E_OK;
     for (uint32_t i = 0; is_read && i < page.count; i++) {
         const struct span key = { page.entries[i].key, page.entries[i].key_len };
         if (!is_listed(marks->custodians, key) && is_marked(marks, key)) {
@@ -126,14 +126,14 @@ static struct span ready_key(const struct marks *marks, uint32_t idx, char key[s
 }
 
 struct marks_ready marks_read_ready(const struct marks *marks, uint32_t number) {
-    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    const struct state_own own = { marks->shared, marks->root, marks->now_unix_ms };
     char key[KEY_BYTES];
     struct span value = SPAN_EMPTY;
     uint64_t version_id = 0;
     uint64_t unix_ms = 0;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, ARENA_BYTES_MAX);
-    const struct rc rc = service_own_get(&own, ready_key(marks, number - 1, key), &arena, &value);
+    const struct rc rc = state_own_get(&own, ready_key(marks, number - 1, key), &arena, &value);
     struct reader r = { value.ptr, value.len };
     if (rc.err != E_OK || read_u64(&r, &version_id).err != E_OK ||
         read_u64(&r, &unix_ms).err != E_OK) {
@@ -144,11 +144,11 @@ struct marks_ready marks_read_ready(const struct marks *marks, uint32_t number) 
 }
 
 RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id) {
-    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    const struct state_own own = { marks->shared, marks->root, marks->now_unix_ms };
     char key[KEY_BYTES];
     uint8_t value[16];
     struct writer w = { value, 0, sizeof(value) };
     TRY(write_u64(&w, version_id));
     TRY(write_u64(&w, marks->now_unix_ms));
-    return service_own_put(&own, ready_key(marks, number - 1, key), writer_span(&w));
+    return state_own_put(&own, ready_key(marks, number - 1, key), writer_span(&w));
 }

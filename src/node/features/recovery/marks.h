@@ -9,7 +9,7 @@
 #include "keys/custodians.h"
 
 struct marks {
-    const struct service_shared *shared;
+    const struct state_shared *shared;
     const struct custodians *custodians;
     uint64_t now_unix_ms;
     const uint8_t *root; /* The hash of generation 0, which encrypts the records. */
@@ -20,7 +20,7 @@ struct marks {
 /* Returns a mask in which bit i is set if custodian i + 1 has fetched their share. */
 uint32_t marks_read(const struct marks *marks);
 /* Marks custodian `number` (from 1). This replaces their mark of another secret with the same generation
- * number. Returns the errors of service_own_put. */
+ * number. Returns the errors of state_own_put. */
 RC marks_set(const struct marks *marks, uint32_t number);
 /* Returns true if somebody who is not on the list has a mark of this secret, from another list. */
 bool marks_have_former(const struct marks *marks);
@@ -30,6 +30,6 @@ struct marks_ready {
     uint64_t version_id; /* An enrolled version. */
     uint64_t age_s;
 };
-/* Reads and writes the report of custodian `number` (from 1). The write returns the errors of service_own_put. */
+/* Reads and writes the report of custodian `number` (from 1). The write returns the errors of state_own_put. */
 struct marks_ready marks_read_ready(const struct marks *marks, uint32_t number);
 RC marks_set_ready(const struct marks *marks, uint32_t number, uint64_t version_id);

@@ -12,9 +12,9 @@ static RC limit_rate(struct method_call *m) {
 
 static RC check_holder(struct method_call *m, const Novakms__V1__ConfirmShareRequest *in) {
     const struct recovery *recovery = recovery_of(m->env);
-    struct recovery_proof proof = { .nonce = service_span(in->proof),
+    struct recovery_proof proof = { .nonce = dispatch_span(in->proof),
                                     .now_ms = m->now_ms,
-                                    .secret_hash = service_span(in->secret_hash) };
+                                    .secret_hash = dispatch_span(in->secret_hash) };
     ENSURE(recovery_find(recovery, in->recipient, &proof.number, &m->why), INVALID);
     TRY(limit_rate(m));
     m->state = arena_take(m->arena, sizeof(struct recovery_proven));
@@ -26,7 +26,7 @@ static RC check_holder(struct method_call *m, const Novakms__V1__ConfirmShareReq
  * out the listed custodians. */
 static RC check_giver(struct method_call *m, const Novakms__V1__GiveShareRequest *in) {
     const struct recovery_proof proof = { .number = in->number,
-                                          .nonce = service_span(in->nonce),
+                                          .nonce = dispatch_span(in->nonce),
                                           .now_ms = m->now_ms };
     if (in->number == 0 && in->share_number != 0) {
         return limit_rate(m);

@@ -186,7 +186,7 @@ static void write_waiting(const struct recovery_notice *notice, struct arena *ar
           "--chain-rpc URL --chain-rpc URL</pre></div>\n");
 }
 
-static void write_restore(const struct service_status_cfg *cfg, struct http_text *out) {
+static void write_restore(const struct state_status_cfg *cfg, struct http_text *out) {
     char registry[WALLET_TEXT_BYTES];
     PRINT(
         "<div class=\"card note notice bad\"><p>If a node with the data still runs, reconnect it: "

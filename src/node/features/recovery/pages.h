@@ -20,7 +20,7 @@ const char *http_recovery_line(const struct recovery_view *view, struct arena *a
 /* All pointers are borrowed during the call. */
 struct recovery_notice {
     const struct recovery_view *view;
-    const struct service_status_cfg *cfg;
+    const struct state_status_cfg *cfg;
     const struct wallet *self;
     const char *collector_url; /* May be empty. */
 };

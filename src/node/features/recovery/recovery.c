@@ -31,7 +31,7 @@ RC recovery_init(struct recovery **out, const struct recovery_cfg *cfg) {
     struct recovery *r = calloc(1, sizeof(*r));
     ENSURE(r != NULL, NOMEM);
     r->cfg = *cfg;
-    service_status_master_hash(cfg->status, r->wanted);
+    state_status_master_hash(cfg->status, r->wanted);
     ASSERT(pthread_mutex_init(&r->mutex, NULL) == 0);
     struct rc rc = start(r);
     if (rc.err != E_OK) {
@@ -78,14 +78,14 @@ struct recovery_given recovery_partial(const struct recovery *r) {
 
 bool recovery_is_completing(const struct recovery *r, const struct recovery_generations *now) {
     uint8_t root[KEYS_HASH_BYTES];
-    service_status_master_hash(r->cfg.status, root);
+    state_status_master_hash(r->cfg.status, root);
     return now->lacks_any && !r->is_waiting && !r->is_deprecated && recovery_has_custodians(r) &&
            hash_equal(root, r->wanted);
 }
 
 void recovery_tell(struct recovery *r) {
-    service_status_set_collecting(r->cfg.status, r->is_waiting ? 1 + recovery_progress(r).count : 0,
-                                  r->is_waiting ? r->submitted & ~r->wrong : 0);
+    state_status_set_collecting(r->cfg.status, r->is_waiting ? 1 + recovery_progress(r).count : 0,
+                                r->is_waiting ? r->submitted & ~r->wrong : 0);
 }
 
 static void release_joined(struct recovery *r) {
@@ -193,16 +193,16 @@ bool recovery_wait(struct recovery *recovery, const struct recovery_round *round
 
 bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]) {
     struct recovery *r = recovery;
-    const struct service_shared *shared = r->cfg.shared;
+    const struct state_shared *shared = r->cfg.shared;
     uint8_t secret[KDF_MASTER_BYTES];
     uint8_t added[KEYS_HASH_BYTES];
     (void)pthread_mutex_lock(&r->mutex);
     bool has = r->is_joined && keys_ring_copy(r->joined, hash, secret);
     if (has) {
         /* Must happen before another node can fetch the secret from this one. */
-        (void)service_kv_lock(shared->kv);
+        (void)state_store_lock(shared->kv);
         replica_set_hold(shared->replica, hash, r->hold);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
         keys_ring_add(shared->keys, secret, added);
         keys_ring_set_origin(shared->keys, added, "custodians", NULL);
     }
@@ -215,7 +215,7 @@ void recovery_end_wait(struct recovery *recovery) {
     struct recovery *r = recovery;
     struct recovery_generations now;
     uint8_t root[KEYS_HASH_BYTES];
-    service_status_master_hash(r->cfg.status, root);
+    state_status_master_hash(r->cfg.status, root);
     (void)pthread_mutex_lock(&r->mutex);
     recovery_read_generations(r, r->wanted, &now);
     r->is_waiting = false;
@@ -236,7 +236,7 @@ void recovery_note_version(struct recovery *recovery, bool is_deprecated) {
     struct recovery *r = recovery;
     struct recovery_generations now;
     uint8_t root[KEYS_HASH_BYTES];
-    service_status_master_hash(r->cfg.status, root);
+    state_status_master_hash(r->cfg.status, root);
     (void)pthread_mutex_lock(&r->mutex);
     r->is_deprecated = is_deprecated;
     recovery_read_generations(r, r->wanted, &now);
@@ -250,9 +250,9 @@ void recovery_note_version(struct recovery *recovery, bool is_deprecated) {
 
 /* Returns true if the node awaits a restore, not a takeover. */
 static bool is_held(const struct recovery *r, uint8_t hold[static REPLICA_HOLD_BYTES]) {
-    (void)service_kv_lock(r->cfg.shared->kv);
+    (void)state_store_lock(r->cfg.shared->kv);
     bool is_held = replica_is_held(r->cfg.shared->replica, hold);
-    service_kv_unlock(r->cfg.shared->kv, false);
+    state_store_unlock(r->cfg.shared->kv, false);
     return is_held && !replica_hold_is_takeover(hold);
 }
 
@@ -264,14 +264,14 @@ void recovery_peers(struct recovery *recovery, struct recovery_peers *out) {
 }
 
 uint32_t recovery_fetched(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]) {
-    const struct service_shared *shared = recovery->cfg.shared;
+    const struct state_shared *shared = recovery->cfg.shared;
     uint8_t root[KEYS_HASH_BYTES];
     struct marks marks = { .shared = shared,
                            .custodians = &recovery->cfg.custodians,
-                           .now_unix_ms = service_clock_unix_ms(shared->clock, clock_mono_ms()),
+                           .now_unix_ms = state_clock_unix_ms(shared->clock, clock_mono_ms()),
                            .root = root,
                            .hash = hash };
-    service_status_master_hash(recovery->cfg.status, root);
+    state_status_master_hash(recovery->cfg.status, root);
     return recovery_find_generation(recovery, root, hash, &marks.generation, NULL)
                ? marks_read(&marks)
                : 0;
@@ -281,7 +281,7 @@ static void view_marks(const struct recovery *r, uint64_t now_ms, struct recover
     const struct recovery_generations *now = &out->generations;
     struct marks marks = { .shared = r->cfg.shared,
                            .custodians = &r->cfg.custodians,
-                           .now_unix_ms = service_clock_unix_ms(r->cfg.shared->clock, now_ms),
+                           .now_unix_ms = state_clock_unix_ms(r->cfg.shared->clock, now_ms),
                            .root = out->hash,
                            .generation = now->newest,
                            .hash = now->newest_hash };
@@ -297,16 +297,16 @@ static void view_marks(const struct recovery *r, uint64_t now_ms, struct recover
 
 void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_view *out) {
     struct recovery *r = recovery;
-    const struct service_status_cfg *cfg = service_status_cfg(r->cfg.status);
+    const struct state_status_cfg *cfg = state_status_cfg(r->cfg.status);
     *out = (struct recovery_view){ .custodians = &r->cfg.custodians,
                                    .kms_registry = cfg->kms_registry,
                                    .kms_generations = cfg->kms_generations };
-    service_status_master_hash(r->cfg.status, out->hash);
-    const struct service_readiness *readiness = r->cfg.shared->readiness;
-    out->can_hand_over = !service_has_standing(readiness, STANDING_BLIND | STANDING_EXCLUDED) &&
-                         !service_readiness_is_closed(readiness, READINESS_CHECK_CLOCK) &&
-                         !service_readiness_is_closed(readiness, READINESS_CHECK_IDENTITY) &&
-                         !service_readiness_is_closed(readiness, READINESS_CHECK_STOPPING);
+    state_status_master_hash(r->cfg.status, out->hash);
+    const struct state_readiness *readiness = r->cfg.shared->readiness;
+    out->can_hand_over = !state_has_standing(readiness, STANDING_BLIND | STANDING_EXCLUDED) &&
+                         !state_readiness_is_closed(readiness, READINESS_CHECK_CLOCK) &&
+                         !state_readiness_is_closed(readiness, READINESS_CHECK_IDENTITY) &&
+                         !state_readiness_is_closed(readiness, READINESS_CHECK_STOPPING);
     out->is_data_held = is_held(r, out->hold);
     out->is_taking_over = replica_hold_is_takeover(out->hold);
     (void)pthread_mutex_lock(&r->mutex);
@@ -340,5 +340,5 @@ bool recovery_expects_signature(struct recovery *recovery) {
     const bool is_waiting = recovery->is_waiting;
     (void)pthread_mutex_unlock(&recovery->mutex);
     return is_waiting || is_held(recovery, hold) ||
-           service_is_stranded(recovery->cfg.shared->readiness);
+           state_is_stranded(recovery->cfg.shared->readiness);
 }

@@ -24,9 +24,9 @@ struct recovery_loss {
 };
 
 struct recovery_cfg {
-    struct custodians custodians;        /* All zero: recovery is not possible. */
-    const struct service_shared *shared; /* This and `status` are borrowed until close. */
-    struct service_status *status;
+    struct custodians custodians;      /* All zero: recovery is not possible. */
+    const struct state_shared *shared; /* This and `status` are borrowed until close. */
+    struct state_status *status;
     struct admission *admission; /* Likewise. NULL: approval is off. */
     /* Signals that the replica's state has changed. May be NULL. */
     void (*changed)(void *ctx);

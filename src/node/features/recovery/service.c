@@ -105,8 +105,8 @@ void recovery_serve_status(const struct method_call *m, const Novakms__V1__GetRe
         out.master_secret_hash = (ProtobufCBinaryData){ sizeof(view.hash), view.hash };
     }
     out.can_hand_over = view.can_hand_over;
-    const struct service_shared *shared = recovery_of(m->env)->cfg.shared;
-    out.is_stranded = service_is_stranded(shared->readiness);
+    const struct state_shared *shared = recovery_of(m->env)->cfg.shared;
+    out.is_stranded = state_is_stranded(shared->readiness);
     out.reports_readiness = true;
     out.has_former_custodian = view.has_former_custodian;
     out.is_recovered = view.is_recovered;
@@ -118,9 +118,9 @@ void recovery_serve_status(const struct method_call *m, const Novakms__V1__GetRe
     Novakms__V1__HeldData held = NOVAKMS__V1__HELD_DATA__INIT;
     if (view.is_data_held) {
         recovery_count_data(recovery_of(m->env), &held.apps, &held.records);
-        const struct service_own own = { shared, view.hash,
-                                         service_clock_unix_ms(shared->clock, m->now_ms) };
-        held.is_restore_unfinished = service_restore_has_begun(
+        const struct state_own own = { shared, view.hash,
+                                       state_clock_unix_ms(shared->clock, m->now_ms) };
+        held.is_restore_unfinished = backup_restore_has_begun(
             &own, (struct span){ view.hold, sizeof(view.hold) }, &held.merged_files);
         out.held_data = &held;
         out.hold_id = (ProtobufCBinaryData){ sizeof(view.hold), view.hold };

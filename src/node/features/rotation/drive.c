@@ -28,7 +28,7 @@ static uint64_t max_of(uint64_t a, uint64_t b) {
  * need the contract. Returns false if the state cannot be created. */
 static bool apply(const struct rotator *self, const uint8_t *root,
                   const struct generation_list *confirmed, uint64_t fresh_until_ms) {
-    const struct service_shared *shared = self->cfg.shared;
+    const struct state_shared *shared = self->cfg.shared;
     if (span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
         return true;
     }
@@ -44,7 +44,7 @@ static bool apply(const struct rotator *self, const uint8_t *root,
     if (confirmed != NULL) {
         rotation_note_chain(r, confirmed);
         r->fresh_until_ms = max_of(r->fresh_until_ms, fresh_until_ms);
-        r->served_count = service_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
+        r->served_count = state_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
     return true;
@@ -212,12 +212,12 @@ static void find_obstacle(const struct rotator *self, uint64_t own_id, struct st
 }
 
 static void locked_list_members(struct rotator *self) {
-    struct service_snapshot now;
+    struct state_snapshot now;
     struct status why;
     if (registry_service_members(self->network.registry, &self->listed, &why).err != E_OK) {
         self->listed.count = 0;
     }
-    service_status_read(self->cfg.status, clock_mono_ms(), &now);
+    state_status_read(self->cfg.status, clock_mono_ms(), &now);
     self->version_id = 0;
     for (size_t i = 0; i < self->listed.count; i++) {
         if (wallet_equal(&self->listed.at[i].wallet, &now.wallet)) {

@@ -34,7 +34,7 @@ struct rotator {
     struct rotator_network network;
     pthread_t thread;
     bool has_thread;
-    atomic_bool requires_generations; /* What struct service_shared points to. */
+    atomic_bool requires_generations; /* What struct state_shared points to. */
 
     /* Only the thread uses these. */
     struct chain *chain;

@@ -16,8 +16,8 @@ struct rotator; /* Opaque. */
 
 /* All pointers are borrowed until rotator_close. */
 struct rotator_cfg {
-    const struct service_shared *shared;
-    struct service_status *status;
+    const struct state_shared *shared;
+    struct state_status *status;
     struct recovery *recovery;
     uint32_t threshold;           /* Of custodians; 0 if the build lists none. */
     uint8_t pin[KEYS_HASH_BYTES]; /* The hash of the build's pinned generation; all zero: none. */

@@ -15,15 +15,15 @@ static bool holds(const struct rotator *self, const struct wallet *voter, const 
 }
 
 static void count_voters(const struct rotator *self, struct rotator_pending *out) {
-    const struct service_shared *shared = self->cfg.shared;
-    struct service_snapshot now;
-    service_status_read(self->cfg.status, clock_mono_ms(), &now);
+    const struct state_shared *shared = self->cfg.shared;
+    struct state_snapshot now;
+    state_status_read(self->cfg.status, clock_mono_ms(), &now);
     size_t count = 1;
     out->voters[0] = now.wallet; /* A development node is alone. */
     if (!self->cfg.is_development) {
-        (void)service_kv_lock(shared->kv);
+        (void)state_store_lock(shared->kv);
         count = replica_voter_wallets(shared->replica, out->voters);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
     }
     out->progress.voter_count = (uint32_t)count;
     for (size_t i = 0; i < count; i++) {

@@ -6,9 +6,8 @@
 
 /* ---- Applications ---- */
 
-METHOD(KeyService_GetSecret, APPLICATION, SERVING, FAILURES, RESUMABLE, service_get_secret,
-       "get_secret");
-METHOD(KeyService_ListSecrets, APPLICATION, SERVING, FAILURES, RESUMABLE, service_list_secrets,
+METHOD(KeyService_GetSecret, APPLICATION, SERVING, FAILURES, RESUMABLE, secrets_get, "get_secret");
+METHOD(KeyService_ListSecrets, APPLICATION, SERVING, FAILURES, RESUMABLE, secrets_list,
        "list_secrets");
 
 /* ---- Owners ---- */
@@ -16,7 +15,7 @@ METHOD(KeyService_ListSecrets, APPLICATION, SERVING, FAILURES, RESUMABLE, servic
 static RC claim_set_secret(struct method_call *m, const Novakms__V1__OwnerSetSecretRequest *in) {
     const struct owner_claim claim = { .operation = &owner_op_set_secrets,
                                        .names = span_str(in->names),
-                                       .values_hash = service_span(in->values_hash) };
+                                       .values_hash = dispatch_span(in->values_hash) };
     return method_claim_app(m, in->authorization, claim);
 }
 
@@ -33,21 +32,20 @@ static RC claim_list_secrets(struct method_call *m,
     return method_claim_app(m, in->authorization, claim);
 }
 
-static enum service_outcome owner_list_secrets(struct service_worker *worker,
-                                               struct service_call *call,
-                                               const Novakms__V1__OwnerListSecretsRequest *in,
-                                               Novakms__V1__ListSecretsResponse *out) {
+static enum dispatch_outcome owner_list_secrets(struct dispatch_worker *worker,
+                                                struct dispatch_call *call,
+                                                const Novakms__V1__OwnerListSecretsRequest *in,
+                                                Novakms__V1__ListSecretsResponse *out) {
     static const Novakms__V1__ListSecretsRequest empty = NOVAKMS__V1__LIST_SECRETS_REQUEST__INIT;
-    return service_list_secrets(worker, call, in->request == NULL ? &empty : in->request, out);
+    return secrets_list(worker, call, in->request == NULL ? &empty : in->request, out);
 }
 
 static const struct method_signing delegable = { .scope = PERMISSION_SECRETS,
                                                  .lifts_limits = true };
 
 METHOD_CHECKED(OwnerService_SetSecret, APP_OWNER, SERVING, FAILURES, claim_set_secret, RESUMABLE,
-               service_owner_set_secret, "owner_set_secret", .signing = &delegable);
+               secrets_owner_set, "owner_set_secret", .signing = &delegable);
 METHOD_CHECKED(OwnerService_DeleteSecret, APP_OWNER, SERVING, FAILURES, claim_delete_secret,
-               RESUMABLE, service_owner_delete_secret, "owner_delete_secret",
-               .signing = &delegable);
+               RESUMABLE, secrets_owner_delete, "owner_delete_secret", .signing = &delegable);
 METHOD_CHECKED(OwnerService_ListSecrets, APP_OWNER, SERVING, FAILURES, claim_list_secrets,
                RESUMABLE, owner_list_secrets, "owner_list_secrets", .signing = &delegable);

@@ -8,8 +8,8 @@
 #include "formats/owner_claim.h"
 
 /* Fills all of *out but the value. Returns the number of names, or 0 with call->why set. */
-static size_t select_secret(struct service_call *call, const char *names, uint32_t idx,
-                            struct service_secret_change *out) {
+static size_t select_secret(struct dispatch_call *call, const char *names, uint32_t idx,
+                            struct secrets_change *out) {
     const size_t count = owner_claim_name(span_str(names), idx, &out->name);
     out->issued_unix_ms = call->caller->issued_unix_ms;
     out->set_by = call->caller->wallet;
@@ -23,7 +23,7 @@ static size_t select_secret(struct service_call *call, const char *names, uint32
 }
 
 /* Checks that the signed hash covers this value at this index. */
-static RC check_value(struct service_call *call, const Novakms__V1__OwnerSetSecretRequest *in,
+static RC check_value(struct dispatch_call *call, const Novakms__V1__OwnerSetSecretRequest *in,
                       size_t name_count) {
     uint8_t hash[SHA256_BYTES];
     uint8_t digest[SHA256_BYTES];
@@ -37,8 +37,8 @@ static RC check_value(struct service_call *call, const Novakms__V1__OwnerSetSecr
     }
     uint8_t *scratch = arena_take(call->arena, OWNER_SALT_BYTES + in->value.len);
     ENSURE(scratch != NULL, NOMEM);
-    TRY(sha256(service_span(in->digests), hash));
-    TRY(owner_claim_digest(in->salt.data, service_span(in->value), scratch, digest));
+    TRY(sha256(dispatch_span(in->digests), hash));
+    TRY(owner_claim_digest(in->salt.data, dispatch_span(in->value), scratch, digest));
     if (!secret_equal(hash, in->values_hash.data, SHA256_BYTES) ||
         !secret_equal(digest, in->digests.data + (size_t)in->index * SHA256_BYTES, SHA256_BYTES)) {
         return FAIL_FOR(&call->why, DENIED, SIGNATURE_REFUSED,
@@ -47,41 +47,40 @@ static RC check_value(struct service_call *call, const Novakms__V1__OwnerSetSecr
     return OK;
 }
 
-enum service_outcome service_owner_set_secret(struct service_worker *worker,
-                                              struct service_call *call,
-                                              const Novakms__V1__OwnerSetSecretRequest *in,
-                                              Novakms__V1__OwnerSetSecretResponse *out) {
+enum dispatch_outcome secrets_owner_set(struct dispatch_worker *worker, struct dispatch_call *call,
+                                        const Novakms__V1__OwnerSetSecretRequest *in,
+                                        Novakms__V1__OwnerSetSecretResponse *out) {
     bool existed = false;
     if (in->digests.len == 0 && in->value.len == 0 && in->salt.len == 0) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     if (call->state == NULL) { /* A resumed call does not hash the value again. */
-        struct service_secret_change *change = arena_take(call->arena, sizeof(*change));
+        struct secrets_change *change = arena_take(call->arena, sizeof(*change));
         if (change == NULL) {
-            return service_fail_internal(call, ERR(NOMEM));
+            return dispatch_fail_internal(call, ERR(NOMEM));
         }
-        *change = (struct service_secret_change){ .value = service_span(in->value) };
+        *change = (struct secrets_change){ .value = dispatch_span(in->value) };
         const size_t name_count = select_secret(call, in->names, in->index, change);
         const struct rc rc = name_count == 0 ? ERR(INVALID) : check_value(call, in, name_count);
         if (rc.err != E_OK) {
-            return rc.err == E_INVALID || rc.err == E_DENIED ? SERVICE_FAILED
-                                                             : service_fail_internal(call, rc);
+            return rc.err == E_INVALID || rc.err == E_DENIED ? DISPATCH_FAILED
+                                                             : dispatch_fail_internal(call, rc);
         }
         call->state = change;
     }
-    return service_secret_change(worker, call, call->state, &out->secret, &existed);
+    return secrets_change(worker, call, call->state, &out->secret, &existed);
 }
 
-enum service_outcome service_owner_delete_secret(struct service_worker *worker,
-                                                 struct service_call *call,
-                                                 const Novakms__V1__OwnerDeleteSecretRequest *in,
-                                                 Novakms__V1__OwnerDeleteSecretResponse *out) {
-    struct service_secret_change change = { .is_delete = true };
+enum dispatch_outcome secrets_owner_delete(struct dispatch_worker *worker,
+                                           struct dispatch_call *call,
+                                           const Novakms__V1__OwnerDeleteSecretRequest *in,
+                                           Novakms__V1__OwnerDeleteSecretResponse *out) {
+    struct secrets_change change = { .is_delete = true };
     bool existed = false;
     if (select_secret(call, in->names, in->index, &change) == 0) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(service_secret_change(worker, call, &change, NULL, &existed));
+    DISPATCH_TRY(secrets_change(worker, call, &change, NULL, &existed));
     out->existed = existed;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

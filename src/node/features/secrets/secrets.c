@@ -54,7 +54,7 @@ static bool decode(struct span plain, struct stored *out, struct status *why) {
     return true;
 }
 
-static RC encode(const struct service_secret_change *change, struct service_call *call,
+static RC encode(const struct secrets_change *change, struct dispatch_call *call,
                  struct span *out) {
     const size_t bytes = HEADER_BYTES + change->value.len;
     struct writer w = { arena_take(call->arena, bytes), 0, bytes };
@@ -70,28 +70,28 @@ static RC encode(const struct service_secret_change *change, struct service_call
     return OK;
 }
 
-static enum service_outcome describe(struct service_call *call, struct span name,
-                                     const struct stored *stored, Novakms__V1__SecretInfo **out) {
+static enum dispatch_outcome describe(struct dispatch_call *call, struct span name,
+                                      const struct stored *stored, Novakms__V1__SecretInfo **out) {
     Novakms__V1__SecretInfo *info = arena_take(call->arena, sizeof(*info) + name.len + 1);
     if (info == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     novakms__v1__secret_info__init(info);
     info->name = (char *)(info + 1);
     memcpy(info->name, name.ptr, name.len);
     info->name[name.len] = '\0';
     info->value_bytes = stored->value.len;
-    info->set_by = service_bytes(stored->set_by);
-    info->owner = service_bytes(stored->owner);
+    info->set_by = dispatch_bytes(stored->set_by);
+    info->owner = dispatch_bytes(stored->owner);
     info->set_unix_ms = stored->set_unix_ms;
     *out = info;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }
 
 /* ---- Writing ---- */
 
 /* Returns true if the record already has the effect of a change that is not newer. */
-static bool is_done(const struct service_secret_change *change, const struct stored *stored) {
+static bool is_done(const struct secrets_change *change, const struct stored *stored) {
     if (change->is_delete || stored->is_deleted) {
         return change->is_delete && stored->is_deleted;
     }
@@ -100,35 +100,35 @@ static bool is_done(const struct service_secret_change *change, const struct sto
            secret_equal(change->value.ptr, stored->value.ptr, stored->value.len);
 }
 
-static enum service_record_action decide(const void *ctx, struct service_call *call,
-                                         const struct service_value *latest, struct span *next) {
-    const struct service_secret_change *change = ctx;
+static enum dispatch_record_action decide(const void *ctx, struct dispatch_call *call,
+                                          const struct dispatch_value *latest, struct span *next) {
+    const struct secrets_change *change = ctx;
     struct stored stored = { 0 };
     if (latest->is_found && !decode(latest->plain, &stored, &call->why)) {
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     if (latest->is_found && change->issued_unix_ms <= stored.issued_unix_ms) {
         if (is_done(change, &stored)) {
-            return SERVICE_RECORD_KEEP;
+            return DISPATCH_RECORD_KEEP;
         }
         status_set(
             &call->why, STATUS_FAILED_PRECONDITION,
             "%.*s was %s by a request that was issued later; sign a new request to change it",
             (int)change->name.len, (const char *)change->name.ptr,
             stored.is_deleted ? "deleted" : "set");
-        return SERVICE_RECORD_REFUSE;
+        return DISPATCH_RECORD_REFUSE;
     }
     struct rc rc = encode(change, call, next);
     if (rc.err != E_OK) {
-        (void)service_fail_internal(call, rc);
-        return SERVICE_RECORD_REFUSE;
+        (void)dispatch_fail_internal(call, rc);
+        return DISPATCH_RECORD_REFUSE;
     }
-    return SERVICE_RECORD_PUT;
+    return DISPATCH_RECORD_PUT;
 }
 
 /* A deleted secret is remembered by a record that expires. */
-static bool describe_cb(const struct service_record_change *change,
-                        const struct service_value *latest, struct span next,
+static bool describe_cb(const struct dispatch_record_change *change,
+                        const struct dispatch_value *latest, struct span next,
                         struct audit_event *out) {
     (void)latest;
     (void)next;
@@ -136,74 +136,74 @@ static bool describe_cb(const struct service_record_change *change,
     return true;
 }
 
-enum service_outcome service_secret_change(struct service_worker *worker, struct service_call *call,
-                                           const struct service_secret_change *change,
-                                           Novakms__V1__SecretInfo **info, bool *existed) {
-    const struct service_record_change write = { .id = { SERVICE_RECORD_SECRET, change->name },
-                                                 .ttl_ms = change->is_delete ? DELETED_TTL_MS : 0,
-                                                 .describe = describe_cb,
-                                                 .decide = decide,
-                                                 .ctx = change };
-    struct service_record_changed changed = { 0 };
+enum dispatch_outcome secrets_change(struct dispatch_worker *worker, struct dispatch_call *call,
+                                     const struct secrets_change *change,
+                                     Novakms__V1__SecretInfo **info, bool *existed) {
+    const struct dispatch_record_change write = { .id = { DISPATCH_RECORD_SECRET, change->name },
+                                                  .ttl_ms = change->is_delete ? DELETED_TTL_MS : 0,
+                                                  .describe = describe_cb,
+                                                  .decide = decide,
+                                                  .ctx = change };
+    struct dispatch_record_changed changed = { 0 };
     struct stored stored = { 0 };
     if (HEADER_BYTES + change->value.len > worker->shared->value_bytes_max) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "value: with a header of %d bytes, it exceeds this node's MAX_VALUE_SIZE",
                    HEADER_BYTES);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(service_record_change(worker, call, &write, &changed));
+    DISPATCH_TRY(dispatch_record_change(worker, call, &write, &changed));
     *existed = changed.is_written && changed.existed;
     if (change->is_delete) {
-        return SERVICE_ANSWERED;
+        return DISPATCH_ANSWERED;
     }
     return decode(changed.plain, &stored, &call->why) ? describe(call, change->name, &stored, info)
-                                                      : SERVICE_FAILED;
+                                                      : DISPATCH_FAILED;
 }
 
 /* ---- Reading ---- */
 
-enum service_outcome service_get_secret(struct service_worker *worker, struct service_call *call,
-                                        const Novakms__V1__GetSecretRequest *in,
-                                        Novakms__V1__GetSecretResponse *out) {
-    const struct service_record_id id = { SERVICE_RECORD_SECRET, span_str(in->name) };
-    struct service_value value = { 0 };
+enum dispatch_outcome secrets_get(struct dispatch_worker *worker, struct dispatch_call *call,
+                                  const Novakms__V1__GetSecretRequest *in,
+                                  Novakms__V1__GetSecretResponse *out) {
+    const struct dispatch_record_id id = { DISPATCH_RECORD_SECRET, span_str(in->name) };
+    struct dispatch_value value = { 0 };
     struct stored stored = { .is_deleted = true };
-    if (!service_check_name("name", id.name, &call->why)) {
-        return SERVICE_FAILED;
+    if (!dispatch_check_name("name", id.name, &call->why)) {
+        return DISPATCH_FAILED;
     }
-    SERVICE_TRY(service_record_read(worker, call, &id, true, &value));
+    DISPATCH_TRY(dispatch_record_read(worker, call, &id, true, &value));
     if (value.is_found && !decode(value.plain, &stored, &call->why)) {
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
     if (stored.is_deleted) {
         status_set(&call->why, STATUS_NOT_FOUND, "name: the app's owner has not set a secret %s",
                    in->name);
-        return SERVICE_FAILED;
+        return DISPATCH_FAILED;
     }
-    service_audit_use(worker, call, AUDIT_SECRET_READ, id.name, 0);
-    out->value = service_bytes(stored.value);
+    dispatch_audit_use(worker, call, AUDIT_SECRET_READ, id.name, 0);
+    out->value = dispatch_bytes(stored.value);
     return describe(call, id.name, &stored, &out->secret);
 }
 
-enum service_outcome service_list_secrets(struct service_worker *worker, struct service_call *call,
-                                          const Novakms__V1__ListSecretsRequest *in,
-                                          Novakms__V1__ListSecretsResponse *out) {
-    const struct service_record_id after = { SERVICE_RECORD_SECRET, span_str(in->after) };
-    struct service_record_page page = { 0 }; /* It has no deleted secrets, because they expire. */
-    SERVICE_TRY(service_record_list(worker, call, &after, in->limit, &page));
+enum dispatch_outcome secrets_list(struct dispatch_worker *worker, struct dispatch_call *call,
+                                   const Novakms__V1__ListSecretsRequest *in,
+                                   Novakms__V1__ListSecretsResponse *out) {
+    const struct dispatch_record_id after = { DISPATCH_RECORD_SECRET, span_str(in->after) };
+    struct dispatch_record_page page = { 0 }; /* It has no deleted secrets, because they expire. */
+    DISPATCH_TRY(dispatch_record_list(worker, call, &after, in->limit, &page));
     out->secrets = arena_take(call->arena, (page.count + 1) * sizeof(Novakms__V1__SecretInfo *));
     if (out->secrets == NULL) {
-        return service_fail_internal(call, ERR(NOMEM));
+        return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < page.count; i++) {
         struct stored stored = { 0 };
         if (!decode(page.records[i].plain, &stored, &call->why)) {
-            return SERVICE_FAILED;
+            return DISPATCH_FAILED;
         }
-        SERVICE_TRY(describe(call, span_str(page.records[i].name), &stored, &out->secrets[i]));
+        DISPATCH_TRY(describe(call, span_str(page.records[i].name), &stored, &out->secrets[i]));
     }
     out->n_secrets = page.count;
     out->has_more = page.has_more;
-    return SERVICE_ANSWERED;
+    return DISPATCH_ANSWERED;
 }

@@ -7,13 +7,13 @@
 
 #include "dispatch/values.h"
 
-SERVICE_HANDLER(get_secret, GetSecretRequest, GetSecretResponse);
-SERVICE_HANDLER(list_secrets, ListSecretsRequest, ListSecretsResponse);
-SERVICE_HANDLER(owner_set_secret, OwnerSetSecretRequest, OwnerSetSecretResponse);
-SERVICE_HANDLER(owner_delete_secret, OwnerDeleteSecretRequest, OwnerDeleteSecretResponse);
+DISPATCH_HANDLER(secrets_get, GetSecretRequest, GetSecretResponse);
+DISPATCH_HANDLER(secrets_list, ListSecretsRequest, ListSecretsResponse);
+DISPATCH_HANDLER(secrets_owner_set, OwnerSetSecretRequest, OwnerSetSecretResponse);
+DISPATCH_HANDLER(secrets_owner_delete, OwnerDeleteSecretRequest, OwnerDeleteSecretResponse);
 
 /* An authorized change of one secret of call->caller->app_id. The spans are borrowed until the call ends. */
-struct service_secret_change {
+struct secrets_change {
     struct span name; /* Valid. */
     bool is_delete;
     struct span value;
@@ -24,7 +24,7 @@ struct service_secret_change {
 
 /* Makes the change, unless a request that was issued later has changed the secret: FAILED_PRECONDITION.
  * Repeating a change succeeds. Sets *info, in the arena, unless it is a delete. Sets *existed if this call
- * has replaced or removed a value. Otherwise as service_record_change. */
-enum service_outcome service_secret_change(struct service_worker *worker, struct service_call *call,
-                                           const struct service_secret_change *change,
-                                           Novakms__V1__SecretInfo **info, bool *existed);
+ * has replaced or removed a value. Otherwise as dispatch_record_change. */
+enum dispatch_outcome secrets_change(struct dispatch_worker *worker, struct dispatch_call *call,
+                                     const struct secrets_change *change,
+                                     Novakms__V1__SecretInfo **info, bool *existed);

@@ -233,7 +233,7 @@ static void open_envelope(struct http_api_call *call) {
 void http_api_call_admit(struct http_api_call *call) {
     http_api_doubts_take_back(&call->api->doubts, call->doubt_slot, call->doubt_us,
                               uv_now(call->api->cfg.loop));
-    call->who = *(const struct service_caller *)rpc_caller_context(call->caller->net);
+    call->who = *(const struct dispatch_caller *)rpc_caller_context(call->caller->net);
     enum platform_fault fault = http_api_callers_use_nonce(call);
     if (fault == PLATFORM_FINE) {
         fault = check_envelope(call);

@@ -133,11 +133,11 @@ static bool take_key(struct http_api_call *call) {
 
 /* Returns false if it has responded with an error. */
 static bool is_ready(const struct http_api *api, struct http_exchange *x) {
-    if (!api->is_stopped && service_readiness_admits(api->cfg.readiness) && api->has_key) {
+    if (!api->is_stopped && state_readiness_admits(api->cfg.readiness) && api->has_key) {
         return true;
     }
     struct status why;
-    if (service_readiness_reason(api->cfg.readiness, &why)) {
+    if (state_readiness_reason(api->cfg.readiness, &why)) {
         status_set(&why, STATUS_UNAVAILABLE, "it is waiting for its enclave's keys");
     }
     status_lead(&why, "%s: ", platform_fault_text(PLATFORM_FAULT_NOT_READY)->text);
@@ -163,7 +163,7 @@ static enum platform_fault check_proof(struct http_api_call *call, struct wallet
     const struct http_api_proof_cfg cfg = {
         .nonce = { &api->nonce_key, now_ms },
         .node = &api->wallet,
-        .now_unix_s = service_clock_unix_ms(api->cfg.shared->clock, now_ms) / 1000,
+        .now_unix_s = state_clock_unix_ms(api->cfg.shared->clock, now_ms) / 1000,
     };
     call->signature = proof.signature;
     return http_api_proof_check(&cfg, &proof, wallet, &call->nonce_id);
@@ -292,7 +292,7 @@ static void named_cb(void *ctx, const struct odyn_done *done) {
         api->key = done->key;
         api->has_key = true;
         envelope_public_write(&api->key, der);
-        service_status_set_tee_pubkey(api->cfg.status, (struct span){ der, sizeof(der) });
+        state_status_set_tee_pubkey(api->cfg.status, (struct span){ der, sizeof(der) });
     }
 }
 

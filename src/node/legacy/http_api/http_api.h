@@ -19,10 +19,10 @@ struct http_api_cfg {
     uv_loop_t *loop; /* The plain worker's. */
     struct rpc_server *server;
     struct odyn_pool *pool;
-    const struct service_shared *shared;
-    struct service_readiness *readiness;
-    struct service_status *status; /* Supplies the members for /nodes. */
-    bool is_off;                   /* The routes exist, but respond that the API is turned off. */
+    const struct state_shared *shared;
+    struct state_readiness *readiness;
+    struct state_status *status; /* Supplies the members for /nodes. */
+    bool is_off;                 /* The routes exist, but respond that the API is turned off. */
 };
 
 /* Creates the API, which the caller owns; *out is NULL on error. Call it before the worker runs.

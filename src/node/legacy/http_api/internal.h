@@ -90,7 +90,7 @@ struct http_api_call {
     struct span signature;             /* The request's signature, borrowed from the exchange. */
     struct http_api_body body;         /* Borrowed from the exchange. */
     struct odyn_ciphertext ciphertext; /* Borrowed from the exchange. */
-    struct service_caller who;         /* As the registry had it when the call began. */
+    struct dispatch_caller who;        /* As the registry had it when the call began. */
     size_t held_bytes;
     struct arena arena;
     struct platform_fields fields;

@@ -30,16 +30,16 @@ static bool copy_member(void *ctx, const struct auth_instance *member) {
     return members->count < MEMBER_COUNT_MAX;
 }
 
-static void read_heard(const struct service_shared *shared, struct members *members) {
+static void read_heard(const struct state_shared *shared, struct members *members) {
     struct replica_now now;
     struct replica_view view;
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     while (members->heard_count < MEMBER_COUNT_MAX &&
            replica_view(shared->replica, members->heard_count, &now, &view)) {
         members->heard[members->heard_count++] =
             (struct heard){ view.wallet, view.reachable, view.heard_ms };
     }
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
 }
 
 static json_t *connection_of(const struct members *members, const struct wallet *wallet) {
@@ -92,7 +92,7 @@ void http_api_nodes(struct http_api *api, struct http_exchange *x) {
     struct members *members = calloc(1, sizeof(*members));
     char *text = NULL;
     if (members != NULL) {
-        service_status_each_member(api->cfg.status, copy_member, members);
+        state_status_each_member(api->cfg.status, copy_member, members);
         read_heard(api->cfg.shared, members);
         text = write_nodes(members);
     }

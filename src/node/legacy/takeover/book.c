@@ -133,13 +133,13 @@ static RC find_loss(struct takeover_book *book, const uint8_t secret_hash[static
 
 /* ---- Reading ---- */
 
-static RC list_keys(struct takeover_kept *kept, struct service_kv_page *out) {
-    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .prefix = SPAN_LIT(PREFIX),
-                                            .now_unix_ms = kept->now_unix_ms,
-                                            .limit = KEY_COUNT_MAX + 1 };
+static RC list_keys(struct takeover_kept *kept, struct state_store_page *out) {
+    const struct state_store_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                             .prefix = SPAN_LIT(PREFIX),
+                                             .now_unix_ms = kept->now_unix_ms,
+                                             .limit = KEY_COUNT_MAX + 1 };
     arena_reset(&kept->arena);
-    return service_kv_list(kept->shared->kv, &range, &kept->arena, out);
+    return state_store_list(kept->shared->kv, &range, &kept->arena, out);
 }
 
 static RC read_one(struct span key, struct span value, struct takeover_book *out) {
@@ -161,7 +161,7 @@ static RC read_one(struct span key, struct span value, struct takeover_book *out
 
 RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[static KEYS_HASH_BYTES],
                       struct takeover_book *out) {
-    struct service_kv_page page;
+    struct state_store_page page;
     struct span accepted = SPAN_EMPTY;
     memset(out, 0, sizeof(*out));
     TRY(list_keys(kept, &page));
@@ -176,8 +176,8 @@ RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[stat
 }
 
 bool takeover_book_is_settled(const struct takeover_kept *kept) {
-    return service_kv_holds(kept->shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(SETTLED_KEY),
-                            kept->now_unix_ms);
+    return state_store_holds(kept->shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(SETTLED_KEY),
+                             kept->now_unix_ms);
 }
 
 /* ---- Writing ---- */
@@ -237,7 +237,7 @@ RC takeover_book_accept(struct takeover_kept *kept, const uint8_t id[static TAKE
 }
 
 RC takeover_book_settle(struct takeover_kept *kept, struct status *why) {
-    struct service_kv_page page;
+    struct state_store_page page;
     struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                     .key = SPAN_LIT(SETTLED_KEY),
                                     .value = SPAN_LIT("1"),

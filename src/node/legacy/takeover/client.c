@@ -235,7 +235,7 @@ static RC prove(struct talk *talk, char fields[4][FIELD_BYTES]) {
     struct eth_signature signature;
     TRY(exchange(talk, &ask, &body));
     TRY(takeover_nonce_read(body, nonce));
-    uint64_t now_s = service_clock_unix_ms(talk->client->cfg.clock, clock_mono_ms()) / 1000;
+    uint64_t now_s = state_clock_unix_ms(talk->client->cfg.clock, clock_mono_ms()) / 1000;
     TRY(takeover_enclave_sign(
         talk->enclave, span_str(takeover_proof_text(nonce, &talk->member->wallet, now_s, text)),
         &signature, talk->why));
@@ -361,7 +361,7 @@ RC takeover_client_mark(struct takeover_client *client, const struct auth_instan
     char plain[TAKEOVER_REQUEST_BYTES];
     struct span answer = SPAN_EMPTY;
     TRY(begin(client, member, why, &talk));
-    uint64_t now_unix_ms = service_clock_unix_ms(client->cfg.clock, clock_mono_ms());
+    uint64_t now_unix_ms = state_clock_unix_ms(client->cfg.clock, clock_mono_ms());
     return post(&talk, takeover_ask_marker(marker, now_unix_ms, plain), hash, &answer);
 }
 

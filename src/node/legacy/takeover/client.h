@@ -24,7 +24,7 @@ struct takeover_client_cfg {
     const struct net_proxy *proxy;
     const char *odyn_url;
     struct keys_ring *keys;
-    const struct service_clock *clock;
+    const struct state_clock *clock;
     /* An old node with a secret is probed at most once in this time. Any other request that its rate limit
      * refuses is retried for twice as long. */
     uint32_t round_ms;

@@ -63,11 +63,11 @@ static RC pull(struct takeover_rounds *r, struct takeover_watched *watched, bool
 /* Returns true if another new node, as far as there is one, has everything that this node has staged. */
 static bool is_safe(const struct takeover *t) {
     const struct store_stamp *last = &t->rounds->kept.last;
-    const struct service_shared *shared = t->cfg.shared;
-    (void)service_kv_lock(shared->kv);
+    const struct state_shared *shared = t->cfg.shared;
+    (void)state_store_lock(shared->kv);
     bool is_safe =
         replica_has_quorum(shared->replica, last) || replica_acks(shared->replica, last) > 0;
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_safe;
 }
 

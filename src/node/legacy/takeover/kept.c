@@ -12,13 +12,13 @@ static RC encrypt_value(struct takeover_kept *kept, const struct takeover_write 
                         struct span *out) {
     const struct keys_app *keys = NULL;
     TRY(keys_apps_get(kept->keys, write->app_id, &keys));
-    const struct service_seal seal = { &keys->seal, write->app_id, write->key };
-    size_t len = SERVICE_SEAL_BYTES + write->value.len;
+    const struct state_seal seal = { &keys->seal, write->app_id, write->key };
+    size_t len = STATE_SEAL_BYTES + write->value.len;
     uint8_t *ciphertext = arena_take(&kept->arena, len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     *out = (struct span){ ciphertext, len };
-    return service_seal_encrypt(&seal, write->value, ciphertext);
+    return state_seal_encrypt(&seal, write->value, ciphertext);
 }
 
 static RC put(struct store *store, const struct store_write *write, bool is_first,
@@ -32,7 +32,7 @@ static RC put(struct store *store, const struct store_write *write, bool is_firs
 
 RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *write,
                      struct status *why) {
-    struct service_kv *kv = kept->shared->kv;
+    struct state_store *kv = kept->shared->kv;
     struct store_write to = { .app_id = write->app_id,
                               .key = write->key,
                               .ttl_ms = write->ttl_ms,
@@ -40,9 +40,9 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
                               .was_here = true };
     struct store_written written;
     TRY(encrypt_value(kept, write, &to.ciphertext));
-    struct store *store = service_kv_lock(kv);
+    struct store *store = state_store_lock(kv);
     struct rc rc = put(store, &to, write->is_first, &written);
-    service_kv_unlock(kv, rc.err == E_OK);
+    state_store_unlock(kv, rc.err == E_OK);
     if (rc.err == E_OK) {
         kept->last = written.stamp;
     } else if (written.refusal != STORE_REFUSED_NONE) {
@@ -60,7 +60,7 @@ RC takeover_kept_delete(struct takeover_kept *kept, uint64_t app_id, struct span
                                        .key = key,
                                        .now_unix_ms = kept->now_unix_ms };
     struct store_written written = { 0 };
-    TRY(service_kv_delete(kept->shared->kv, &write, &written));
+    TRY(state_store_delete(kept->shared->kv, &write, &written));
     kept->last = written.stamp;
     return OK;
 }
@@ -69,6 +69,6 @@ RC takeover_kept_get(struct takeover_kept *kept, uint64_t app_id, struct span ke
                      struct span *value) {
     const struct keys_app *keys = NULL;
     TRY(keys_apps_get(kept->keys, app_id, &keys));
-    const struct service_seal seal = { &keys->seal, app_id, key };
-    return service_own_read(kept->shared->kv, &seal, kept->now_unix_ms, &kept->arena, value);
+    const struct state_seal seal = { &keys->seal, app_id, key };
+    return state_own_read(kept->shared->kv, &seal, kept->now_unix_ms, &kept->arena, value);
 }

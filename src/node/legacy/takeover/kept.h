@@ -6,7 +6,7 @@
 #include "dispatch/call.h"
 
 struct takeover_kept {
-    const struct service_shared *shared; /* Borrowed, like keys. */
+    const struct state_shared *shared; /* Borrowed, like keys. */
     struct keys_apps *keys;
     struct arena arena; /* Holds the returned values. */
     /* The start of this round, which is the timestamp of everything that the round writes. If

@@ -50,12 +50,12 @@ struct others {
 
 static void read_others(const struct takeover *t, const struct auth_instance *self,
                         struct others *out) {
-    const struct service_shared *shared = t->cfg.shared;
+    const struct state_shared *shared = t->cfg.shared;
     struct replica_now now;
     struct replica_view view;
     out->count = 0;
     out->is_first = true;
-    (void)service_lock_now(shared, &now);
+    (void)state_lock_now(shared, &now);
     for (size_t i = 0; replica_view(shared->replica, i, &now, &view); i++) {
         const struct auth_instance *member = find_listed(t->rounds, &view.wallet);
         bool is_before = member != NULL && member->id < self->id;
@@ -65,7 +65,7 @@ static void read_others(const struct takeover *t, const struct auth_instance *se
         }
         out->is_first = out->is_first && !(view.reachable && view.in_service && is_before);
     }
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
 }
 
 static bool is_new_node(const struct others *others, const struct wallet *wallet,
@@ -217,16 +217,16 @@ static struct adoption_data claim_of(const struct takeover_book *book) {
 
 /* This node serves data from now on. The others follow when they have pulled everything from it. */
 static void serve_data(struct takeover *t) {
-    const struct service_shared *shared = t->cfg.shared;
+    const struct state_shared *shared = t->cfg.shared;
     const struct adoption_data claim = claim_of(&t->rounds->book);
     struct rc rc = takeover_stage_clear(&t->rounds->kept);
     if (rc.err != E_OK) {
         LOG(WARN, "takeover.end", "reason=\"staged records stay in memory\" err=%s",
             err_name(rc.err));
     }
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     (void)replica_end_hold(shared->replica, &claim); /* Another leader may have been first. */
-    service_kv_unlock(shared->kv, true);
+    state_store_unlock(shared->kv, true);
     t->cfg.changed(t->cfg.ctx);
 }
 
@@ -283,7 +283,7 @@ static void report_failure(struct takeover_rounds *r, struct rc rc, struct statu
 
 static RC begin(struct takeover *t) {
     struct takeover_rounds *r = t->rounds;
-    const struct service_shared *shared = t->cfg.shared;
+    const struct state_shared *shared = t->cfg.shared;
     uint8_t hash[KEYS_HASH_BYTES];
     (void)pthread_mutex_lock(&t->mutex);
     memcpy(hash, t->hash, sizeof(hash));
@@ -293,7 +293,7 @@ static RC begin(struct takeover *t) {
         memcpy(r->hash, hash, sizeof(hash));
         keys_apps_use(r->kept.keys, hash);
     }
-    r->kept.now_unix_ms = service_clock_unix_ms(shared->clock, clock_mono_ms());
+    r->kept.now_unix_ms = state_clock_unix_ms(shared->clock, clock_mono_ms());
     return takeover_book_read(&r->kept, r->hash, &r->book);
 }
 

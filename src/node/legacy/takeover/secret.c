@@ -133,12 +133,12 @@ static RC enter(const struct takeover *t, const struct auth_instance *giver, con
     uint8_t added[KEYS_HASH_BYTES];
     uint8_t id[REPLICA_HOLD_BYTES] = REPLICA_HOLD_TAKEOVER;
     const size_t name_len = strlen(REPLICA_HOLD_TAKEOVER);
-    const struct service_shared *shared = t->cfg.shared;
+    const struct state_shared *shared = t->cfg.shared;
     TRY(random_bytes(id + name_len, sizeof(id) - name_len));
     TRY(takeover_client_fetch(t->client, giver, hash, &secret, why));
-    (void)service_kv_lock(shared->kv);
+    (void)state_store_lock(shared->kv);
     replica_set_hold(shared->replica, hash, id);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     keys_ring_add(shared->keys, secret.ptr, added);
     keys_ring_set_origin(shared->keys, added, "takeover", giver);
     return OK;

@@ -25,7 +25,7 @@ static RC hash_of(struct span bytes, uint8_t out[static HASH_BYTES]) {
     return OK;
 }
 
-static struct span name_of(const struct service_kv_entry *entry) {
+static struct span name_of(const struct state_store_entry *entry) {
     return (struct span){ entry->key, entry->key_len };
 }
 
@@ -33,12 +33,12 @@ static struct span name_of(const struct service_kv_entry *entry) {
 
 static RC read_versions(struct takeover_kept *kept, uint64_t app_id,
                         const uint8_t key_hash[static HASH_BYTES], struct takeover_versions *out) {
-    const struct service_kv_range range = { .app_id = app_id | AUTH_APP_ID_TAKEN,
-                                            .prefix = { key_hash, HASH_BYTES },
-                                            .now_unix_ms = kept->now_unix_ms,
-                                            .limit = VERSION_COUNT_MAX };
-    struct service_kv_page page;
-    TRY(service_kv_list(kept->shared->kv, &range, &kept->arena, &page));
+    const struct state_store_range range = { .app_id = app_id | AUTH_APP_ID_TAKEN,
+                                             .prefix = { key_hash, HASH_BYTES },
+                                             .now_unix_ms = kept->now_unix_ms,
+                                             .limit = VERSION_COUNT_MAX };
+    struct state_store_page page;
+    TRY(state_store_list(kept->shared->kv, &range, &kept->arena, &page));
     ENSURE(!page.more, TOO_BIG);
     *out = (struct takeover_versions){ .app_id = app_id,
                                        .count = page.count,
@@ -67,9 +67,9 @@ static uint64_t next_app(struct takeover_kept *kept, uint64_t after_app_id) {
     const struct store_digest_query query = { .after_app_id = after_app_id | AUTH_APP_ID_TAKEN,
                                               .count_max = 1 };
     size_t count = 0;
-    const struct store *store = service_kv_lock(kept->shared->kv);
+    const struct store *store = state_store_lock(kept->shared->kv);
     struct rc rc = store_digests(store, &query, &app, &count);
-    service_kv_unlock(kept->shared->kv, false);
+    state_store_unlock(kept->shared->kv, false);
     bool is_found = rc.err == E_OK && count > 0 && auth_app_is_taken(app.app_id);
     return is_found ? app.app_id & ~AUTH_APP_ID_TAKEN : 0;
 }
@@ -77,13 +77,13 @@ static uint64_t next_app(struct takeover_kept *kept, uint64_t after_app_id) {
 /* Reads the key that follows the cursor, and advances the cursor. NOT_FOUND after the app's last key. */
 static RC next_key(struct takeover_kept *kept, uint64_t app_id, struct writer *cursor,
                    struct takeover_versions *out) {
-    const struct service_kv_range range = { .app_id = app_id | AUTH_APP_ID_TAKEN,
-                                            .after = writer_span(cursor),
-                                            .now_unix_ms = kept->now_unix_ms,
-                                            .limit = 1 };
-    struct service_kv_page page;
+    const struct state_store_range range = { .app_id = app_id | AUTH_APP_ID_TAKEN,
+                                             .after = writer_span(cursor),
+                                             .now_unix_ms = kept->now_unix_ms,
+                                             .limit = 1 };
+    struct state_store_page page;
     arena_reset(&kept->arena);
-    TRY(service_kv_list(kept->shared->kv, &range, &kept->arena, &page));
+    TRY(state_store_list(kept->shared->kv, &range, &kept->arena, &page));
     ENSURE(page.count > 0, NOT_FOUND);
     ENSURE(page.entries[0].key_len > HASH_BYTES, MALFORMED);
     struct rc rc = read_versions(kept, app_id, page.entries[0].key, out);

@@ -38,7 +38,7 @@ struct takeover_versions {
     uint64_t app_id;
     size_t count;
     struct takeover_record *at;
-    struct service_kv_entry *names;
+    struct state_store_entry *names;
 };
 /* Returns the errors of takeover_kept_get. A key that is not staged has count 0. */
 RC takeover_stage_find(struct takeover_kept *kept, uint64_t app_id, struct span key,

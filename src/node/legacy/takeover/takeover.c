@@ -45,11 +45,11 @@ void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret) {
 static bool is_under_way(const struct takeover *t, bool *is_ready) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     struct status why;
-    const struct service_shared *shared = t->cfg.shared;
-    (void)service_kv_lock(shared->kv);
+    const struct state_shared *shared = t->cfg.shared;
+    (void)state_store_lock(shared->kv);
     bool is_held = replica_is_held(shared->replica, hold) && replica_hold_is_takeover(hold);
     *is_ready = is_held && replica_in_service(shared->replica, &why);
-    service_kv_unlock(shared->kv, false);
+    state_store_unlock(shared->kv, false);
     return is_held;
 }
 
@@ -66,16 +66,16 @@ bool takeover_pause(void *takeover, uint32_t pause_ms) {
 
 /* Old nodes prove only generation 0, so they count only while that is not retired. A rotation ends a takeover. */
 static bool may_trust_old_nodes(struct takeover *t) {
-    const struct service_shared *shared = t->cfg.shared;
+    const struct state_shared *shared = t->cfg.shared;
     struct adoption_standing standing;
     uint8_t root[KEYS_HASH_BYTES];
     (void)pthread_mutex_lock(&t->mutex);
     memcpy(root, t->hash, sizeof(root));
     (void)pthread_mutex_unlock(&t->mutex);
     if (atomic_load(shared->requires_generations)) {
-        (void)service_kv_lock(shared->kv);
+        (void)state_store_lock(shared->kv);
         replica_refuse_takeover(shared->replica, root);
-        service_kv_unlock(shared->kv, false);
+        state_store_unlock(shared->kv, false);
     }
     keys_generation_standing(shared->keys, root, clock_mono_ms(), &standing);
     return adoption_has_authority(&standing, root);

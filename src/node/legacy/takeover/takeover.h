@@ -22,7 +22,7 @@ struct takeover; /* Opaque. */
 
 /* All pointers are borrowed until takeover_close. */
 struct takeover_cfg {
-    const struct service_shared *shared;
+    const struct state_shared *shared;
     const struct cluster_questions *peers; /* Queries the other new nodes. */
     const struct net_proxy *proxy;
     const char *odyn_url;

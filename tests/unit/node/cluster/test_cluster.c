@@ -158,7 +158,7 @@ static void adopt(struct world *w, const uint8_t hash[static KEYS_HASH_BYTES]) {
 
 static uint64_t key_count(struct world *w) {
     struct store_stats stats;
-    service_kv_stats(w->f.shared.kv, &stats);
+    state_store_stats(w->f.shared.kv, &stats);
     return stats.key_count;
 }
 
@@ -172,14 +172,13 @@ static void test_data_is_back_with_its_secret(void **state) {
     struct store_written written;
     keys_ring_add(w->f.shared.keys, (const uint8_t[KDF_MASTER_BYTES]){ 9 }, other);
     adopt(w, w->f.master.hash);
-    assert_ok(service_kv_put(w->f.shared.kv, &write, &written));
+    assert_ok(state_store_put(w->f.shared.kv, &write, &written));
     adopt(w, other);
     assert_int_equal(w->stopped_key_count, 1); /* It left service before the data went. */
     assert_int_equal(key_count(w), 0);
     adopt(w, w->f.master.hash);
     assert_int_equal(key_count(w), 1);
-    assert_true(
-        service_kv_covers(w->f.shared.kv, &(struct service_shown){ .seen = written.stamp }));
+    assert_true(state_store_covers(w->f.shared.kv, &(struct state_shown){ .seen = written.stamp }));
 }
 
 /* ---- Clocks ---- */
@@ -213,8 +212,8 @@ static void test_members_confirm_a_step_that_they_made_too(void **state) {
     world_set_members(w, 7);
     int64_t step_ms = 0;
     uint64_t now_ms = clock_mono_ms();
-    uint64_t unix_ms = service_clock_unix_ms(&w->f.clock, now_ms) + SLEPT_MS;
-    assert_false(service_clock_check(&w->f.clock, now_ms, unix_ms, &step_ms));
+    uint64_t unix_ms = state_clock_unix_ms(&w->f.clock, now_ms) + SLEPT_MS;
+    assert_false(state_clock_check(&w->f.clock, now_ms, unix_ms, &step_ms));
     WORLD_UNTIL(w, has_compared(w, 3, 2));
 }
 
@@ -318,14 +317,14 @@ static void test_reset(void **state) {
     uint8_t before[STORE_WRITER_BYTES];
     uint8_t after[STORE_WRITER_BYTES];
     fixture_put_text(&w->f, "k", "v");
-    service_kv_writer(w->f.shared.kv, before);
+    state_store_writer(w->f.shared.kv, before);
     struct member *m = add_member(w, answer_reset);
     world_set_members(w, 1);
     WORLD_UNTIL(w, m->pull_count >= 2);
-    service_kv_writer(w->f.shared.kv, after);
+    state_store_writer(w->f.shared.kv, after);
     assert_memory_not_equal(before, after, sizeof(after));
     struct store_stats stats;
-    service_kv_stats(w->f.shared.kv, &stats);
+    state_store_stats(w->f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 0);
     assert_int_equal(world_stats(w).reset_count, 1);
     (void)pthread_mutex_lock(&w->mutex);

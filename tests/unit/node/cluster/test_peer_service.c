@@ -115,7 +115,7 @@ static void open_worker_with(struct worker *w, bool needs_tls13) {
     memset(w, 0, sizeof(*w));
     fixture_open(&w->f);
     fixture_set_members(&w->f, 1);
-    w->f.caller = (struct service_caller){ .app_id = 49, .is_kms_member = true };
+    w->f.caller = (struct dispatch_caller){ .app_id = 49, .is_kms_member = true };
     w->f.caller.wallet.bytes[0] = 1;
     assert_int_equal(uv_loop_init(&w->loop), 0);
     assert_int_equal(uv_async_init(&w->loop, &w->alive, NULL), 0);
@@ -130,9 +130,9 @@ static void open_worker_with(struct worker *w, bool needs_tls13) {
         .ctx = w,
     };
     assert_ok(peer_service_init(&w->peer, &cfg));
-    assert_ok(service_kv_listen(w->f.shared.kv, told, w));
+    assert_ok(state_store_listen(w->f.shared.kv, told, w));
     /* The node's clock begins where the test's stamps are. */
-    service_clock_init(&w->f.clock, FIXTURE_SKEW_MS, uv_now(&w->loop), FIXTURE_NOW_MS);
+    state_clock_init(&w->f.clock, FIXTURE_SKEW_MS, uv_now(&w->loop), FIXTURE_NOW_MS);
 }
 
 static void open_worker(struct worker *w) {
@@ -159,13 +159,13 @@ static void write_some(struct worker *w, uint64_t app_id, unsigned count) {
                                            .ciphertext = { value, sizeof(value) },
                                            .now_unix_ms = FIXTURE_NOW_MS };
         struct store_written written;
-        assert_ok(service_kv_put(w->f.shared.kv, &write, &written));
+        assert_ok(state_store_put(w->f.shared.kv, &write, &written));
     }
 }
 
 /* As if they had come from another member: clients could not open so many. */
 static void merge_apps(struct worker *w, uint64_t first_app_id, uint64_t count) {
-    struct store *store = service_kv_lock(w->f.shared.kv);
+    struct store *store = state_store_lock(w->f.shared.kv);
     for (uint64_t app_id = first_app_id; app_id < first_app_id + count; app_id++) {
         const struct store_remote r = {
             .app_id = app_id,
@@ -176,7 +176,7 @@ static void merge_apps(struct worker *w, uint64_t first_app_id, uint64_t count) 
         struct store_merged merged;
         assert_ok(store_merge(store, &r, FIXTURE_NOW_MS, &merged));
     }
-    service_kv_unlock(w->f.shared.kv, false);
+    state_store_unlock(w->f.shared.kv, false);
 }
 
 /* ---- The member's side ---- */
@@ -205,7 +205,7 @@ static void open_asker(struct asker *a, struct worker *w) {
     memset(a, 0, sizeof(*a));
     a->incarnation[0] = 1;
     a->incarnation[1] = 7;
-    service_kv_writer(w->f.shared.kv, a->responder);
+    state_store_writer(w->f.shared.kv, a->responder);
     novakms__v1__peer_state__init(&a->state);
     a->state.incarnation = fixture_bytes(a->incarnation, STORE_WRITER_BYTES);
     a->state.master_secret_hash = fixture_bytes(w->f.master.hash, KEYS_HASH_BYTES);
@@ -299,8 +299,8 @@ static void test_pages_that_follow(void **state) {
 
 static void raise_floor(struct worker *w) {
     const struct store_known floor = { .rest_hlc = 1 };
-    assert_ok(store_join_floor(service_kv_lock(w->f.shared.kv), &floor, FIXTURE_NOW_MS));
-    service_kv_unlock(w->f.shared.kv, true);
+    assert_ok(store_join_floor(state_store_lock(w->f.shared.kv), &floor, FIXTURE_NOW_MS));
+    state_store_unlock(w->f.shared.kv, true);
 }
 
 static void write_more(struct worker *w) {
@@ -309,8 +309,8 @@ static void write_more(struct worker *w) {
 
 static void drop_all(struct worker *w) {
     const uint8_t writer[STORE_WRITER_BYTES] = { 0xaa, 2 };
-    store_reset(service_kv_lock(w->f.shared.kv), writer);
-    service_kv_unlock(w->f.shared.kv, true);
+    store_reset(state_store_lock(w->f.shared.kv), writer);
+    state_store_unlock(w->f.shared.kv, true);
 }
 
 /* What happens while a page is read that takes two sections. */
@@ -398,9 +398,9 @@ static void test_long_poll(void **state) {
 
 static void merge_and_tell(struct worker *w, uint64_t app_id) {
     merge_apps(w, app_id, 1);
-    (void)service_kv_lock(w->f.shared.kv);
-    service_kv_note_merged(w->f.shared.kv, 1);
-    service_kv_unlock(w->f.shared.kv, true);
+    (void)state_store_lock(w->f.shared.kv);
+    state_store_note_merged(w->f.shared.kv, 1);
+    state_store_unlock(w->f.shared.kv, true);
 }
 
 /* Of a stream of other nodes' records only the first wakes the worker. An own write still does. */

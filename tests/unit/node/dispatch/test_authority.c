@@ -86,7 +86,7 @@ const struct tls *rpc_call_tls(const struct rpc_call *call) {
 struct bench {
     uv_loop_t loop;
     struct node_post post;
-    struct service_readiness readiness;
+    struct state_readiness readiness;
     struct authority *authority;
     struct rpc_authority ops;
 };
@@ -104,8 +104,8 @@ static void open_bench(struct bench *b, struct bench_cfg how) {
     node_post_init(&b->post);
     static uint8_t server; /* Only its address is used. */
     node_post_set(&b->post, (struct rpc_server *)(void *)&server);
-    service_readiness_init(&b->readiness);
-    (void)service_readiness_set(&b->readiness, READINESS_CHECK_STARTING, NULL);
+    state_readiness_init(&b->readiness);
+    (void)state_readiness_set(&b->readiness, READINESS_CHECK_STARTING, NULL);
     const struct authority_cfg cfg = { .loop = &b->loop,
                                        .worker_idx = 1,
                                        .post = &b->post,
@@ -127,7 +127,7 @@ static void close_bench(struct bench *b) {
     assert_int_equal(uv_loop_close(&b->loop), 0);
     authority_close(&b->authority);
     authority_close(&b->authority);
-    service_readiness_close(&b->readiness);
+    state_readiness_close(&b->readiness);
     node_post_close(&b->post);
 }
 
@@ -208,7 +208,7 @@ static void test_members_call_before_it_serves(void **state) {
     const struct rpc_call by_app = { &app, &of_members };
     assert_int_equal(call_of(&b, by_member, false, &why), STATUS_OK);
     assert_int_equal(call_of(&b, by_app, false, &why), STATUS_PERMISSION_DENIED);
-    (void)service_readiness_set(&b.readiness, READINESS_CHECK_REPLICA, "no data");
+    (void)state_readiness_set(&b.readiness, READINESS_CHECK_REPLICA, "no data");
     assert_int_equal(call(&b, &member, false, &why), STATUS_UNAVAILABLE);
     assert_int_equal(call_of(&b, by_member, false, &why), STATUS_OK);
     assert_int_equal(call_of(&b, by_member, true, &why), STATUS_OK);
@@ -231,7 +231,7 @@ static void test_unknown_wallet_waits_for_the_registry(void **state) {
     assert_int_equal(asked[0].urgency, REGISTRY_UNKNOWN_HTTP);
     answer(&b, 49, AUTH_INSTANCE_ACTIVE);
     assert_true(one.admitted && two.admitted);
-    const struct service_caller *caller = one.context;
+    const struct dispatch_caller *caller = one.context;
     assert_int_equal(caller->app_id, 49);
     assert_int_equal(caller->version_id, 6);
     assert_int_equal(caller->instance_id, 5);
@@ -408,15 +408,15 @@ static void test_readiness_checks(void **state) {
     struct rpc_session session;
     open_admitted(&b, &session, (struct bench_cfg){ 0, 10000 });
     struct status why;
-    (void)service_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, "the clock stepped");
+    (void)state_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, "the clock stepped");
     assert_int_equal(call(&b, &session, false, &why), STATUS_UNAVAILABLE);
     assert_string_equal(why.text, "the clock stepped");
     assert_int_equal(call(&b, &session, true, &why), STATUS_UNAVAILABLE);
-    (void)service_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, NULL);
-    (void)service_readiness_set(&b.readiness, READINESS_CHECK_STOPPING, "stopping");
+    (void)state_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, NULL);
+    (void)state_readiness_set(&b.readiness, READINESS_CHECK_STOPPING, "stopping");
     assert_int_equal(call(&b, &session, false, &why),
                      STATUS_OK); /* Its connection is told to end. */
-    service_readiness_hand_over(&b.readiness);
+    state_readiness_hand_over(&b.readiness);
     assert_int_equal(call(&b, &session, true, &why), STATUS_OK);
     assert_int_equal(call(&b, &session, false, &why), STATUS_UNAVAILABLE);
     hang_up(&b, &session);
@@ -435,7 +435,7 @@ static void test_app_changes_during_a_call(void **state) {
     answer(&b, 8, AUTH_INSTANCE_ACTIVE);
     assert_int_equal(call(&b, &session, true, &why), STATUS_ABORTED);
     assert_int_equal(call(&b, &session, false, &why), STATUS_OK);
-    assert_int_equal(((const struct service_caller *)session.context)->app_id, 8);
+    assert_int_equal(((const struct dispatch_caller *)session.context)->app_id, 8);
     struct auth_view_stats stats = { 0 };
     authority_stats(b.authority, &stats);
     assert_int_equal(stats.pinned_count, 1);

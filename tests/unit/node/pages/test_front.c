@@ -94,8 +94,8 @@ static void test_accept(void **state) {
 /* ---- The page ---- */
 
 struct world {
-    struct service_status_cfg cfg;
-    struct service_snapshot now;
+    struct state_status_cfg cfg;
+    struct state_snapshot now;
     struct auth_instance instances[2];
     struct http_member others[2];
     struct custodians custodians;
@@ -108,7 +108,7 @@ struct world {
 
 /* A healthy node with two others. */
 static void open_world(struct world *world) {
-    static const struct service_degraded not_degraded;
+    static const struct state_degraded not_degraded;
     *world = (struct world){
         .cfg = { .version = "1.2.3", .chain_id = 84532, .kms_app_id = 49 },
         .now = { .serving = true,
@@ -326,7 +326,7 @@ static void test_silent_instances(void **state) {
 
 static void test_degraded(void **state) {
     (void)state;
-    static const struct service_degraded degraded = {
+    static const struct state_degraded degraded = {
         .is_any = true,
         .at = { { .applies = true, .detail = "<why>", .fails = "Signing", .action = "Wait" } },
     };

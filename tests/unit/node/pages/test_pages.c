@@ -115,13 +115,13 @@ static const struct feature features[] = {
 
 struct site {
     struct feature_slot features[FEATURE_COUNT];
-    struct service_readiness readiness;
-    struct service_clock clock;
-    struct service_kv *kv;
+    struct state_readiness readiness;
+    struct state_clock clock;
+    struct state_store *kv;
     struct replica *replica;
-    struct service_durability_stats durability_stats;
-    struct service_shared shared;
-    struct service_status *status;
+    struct state_durability_stats durability_stats;
+    struct state_shared shared;
+    struct state_status *status;
     struct recovery *recovery;
     struct rotator *rotator;
     struct http_node node;
@@ -148,16 +148,16 @@ static void open_replica(struct site *site) {
     const struct replica_now now = { .mono_ms = now_ms() };
     assert_ok(replica_init(&site->replica, &cfg));
     assert_ok(replica_set_members(site->replica, &self, &other, 1, &now));
-    site->shared = (struct service_shared){ .kv = site->kv,
-                                            .readiness = &site->readiness,
-                                            .replica = site->replica,
-                                            .consensus = consensus_fixture_open(5000),
-                                            .clock = &site->clock,
-                                            .durability_stats = &site->durability_stats };
+    site->shared = (struct state_shared){ .kv = site->kv,
+                                          .readiness = &site->readiness,
+                                          .replica = site->replica,
+                                          .consensus = consensus_fixture_open(5000),
+                                          .clock = &site->clock,
+                                          .durability_stats = &site->durability_stats };
     assert_ok(keys_ring_init(&site->shared.keys));
-    service_durability_count(&site->durability_stats, 2, true);
-    service_durability_count(&site->durability_stats, 20000, true);
-    service_durability_count(&site->durability_stats, 0, false);
+    state_durability_count(&site->durability_stats, 2, true);
+    state_durability_count(&site->durability_stats, 20000, true);
+    state_durability_count(&site->durability_stats, 0, false);
 }
 
 static void open_features(struct site *site) {
@@ -190,33 +190,33 @@ static void open_site(struct site *site) {
                                      .clock_skew_ms = 5000,
                                      .namespace_count_max = 10,
                                      .writer_count_max = 10 };
-    service_readiness_init(&site->readiness);
-    assert_ok(service_kv_init(&site->kv, &store));
-    struct service_status_cfg cfg = { .readiness = &site->readiness,
-                                      .kv = site->kv,
-                                      .version = "1.2.3",
-                                      .url = "https://kms.example:8443",
-                                      .wallet = { { 0x11 } },
-                                      .chain_id = 84532,
-                                      .kms_app_id = 49,
-                                      .kms_registry = { { 0x33 } },
-                                      .master_hash = { 0xfe },
-                                      .started_at_ms = 1000,
-                                      .clock = &site->clock,
-                                      .tls_lifetime_s = 600 };
-    service_clock_init(&site->clock, 5000, 60000, 1000000);
-    assert_ok(service_status_init(&site->status, &cfg));
+    state_readiness_init(&site->readiness);
+    assert_ok(state_store_init(&site->kv, &store));
+    struct state_status_cfg cfg = { .readiness = &site->readiness,
+                                    .kv = site->kv,
+                                    .version = "1.2.3",
+                                    .url = "https://kms.example:8443",
+                                    .wallet = { { 0x11 } },
+                                    .chain_id = 84532,
+                                    .kms_app_id = 49,
+                                    .kms_registry = { { 0x33 } },
+                                    .master_hash = { 0xfe },
+                                    .started_at_ms = 1000,
+                                    .clock = &site->clock,
+                                    .tls_lifetime_s = 600 };
+    state_clock_init(&site->clock, 5000, 60000, 1000000);
+    assert_ok(state_status_init(&site->status, &cfg));
     struct registry_members *members = calloc(1, sizeof(*members));
     assert_non_null(members);
     members->count = 2;
     members->at[1].wallet = cfg.wallet;
-    service_status_set_members(site->status, members);
+    state_status_set_members(site->status, members);
     free(members);
     const struct store_write write = {
         .app_id = 7, .key = SPAN_LIT("k"), .ciphertext = SPAN_LIT("x"), .now_unix_ms = 1000000
     };
     struct store_written written;
-    assert_ok(service_kv_put(site->kv, &write, &written));
+    assert_ok(state_store_put(site->kv, &write, &written));
     open_replica(site);
     open_features(site);
     site->node = (struct http_node){ .features = site->features,
@@ -246,13 +246,13 @@ static void close_site(struct site *site) {
     rotator_close(&site->rotator);
     recovery_close(&site->recovery);
     recovery_close(&site->recovery);
-    service_status_close(&site->status);
-    service_status_close(&site->status);
+    state_status_close(&site->status);
+    state_status_close(&site->status);
     consensus_close(&site->shared.consensus);
     keys_ring_close(&site->shared.keys);
     replica_close(&site->replica);
-    service_kv_close(&site->kv);
-    service_readiness_close(&site->readiness);
+    state_store_close(&site->kv);
+    state_readiness_close(&site->readiness);
 }
 
 /* Gives the status code. fields: more of the request's, with their line ends. */
@@ -303,10 +303,10 @@ static void test_health(void **state) {
                         "{\"status\":\"unavailable\",\"reason\":\"the node is starting\"}\n");
     assert_int_equal(fetch(&site, "/health/live"), 200);
     assert_string_equal(site.body, "{\"status\":\"alive\"}\n");
-    (void)service_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
+    (void)state_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
     assert_int_equal(fetch(&site, "/health"), 200);
     assert_string_equal(site.body, "{\"status\":\"healthy\"}\n");
-    (void)service_readiness_set(&site.readiness, READINESS_CHECK_REGISTRY, "a \"quoted\" reason");
+    (void)state_readiness_set(&site.readiness, READINESS_CHECK_REGISTRY, "a \"quoted\" reason");
     assert_int_equal(fetch(&site, "/health"), 503);
     assert_non_null(strstr(site.body, "a \\\"quoted\\\" reason"));
     close_site(&site);
@@ -368,11 +368,11 @@ static void test_status_has_the_guides_fields(void **state) {
     assert_true(json_is_null(json_object_get(member, "heard_ms_ago")));
     assert_string_equal(json_string_value(json_object_get(member, "error")), "");
     json_decref(json);
-    service_status_set_wallet(site.status, &(struct wallet){ { 0x22 } });
-    service_status_set_master_hash(site.status, (const uint8_t[SERVICE_HASH_BYTES]){ 0xcd });
-    service_status_set_tee_pubkey(site.status, SPAN_LIT("\x30\x76"));
-    service_status_set_kept(site.status,
-                            &(struct service_kept){ .former = { { 0xee } }, .former_count = 1 });
+    state_status_set_wallet(site.status, &(struct wallet){ { 0x22 } });
+    state_status_set_master_hash(site.status, (const uint8_t[STATE_HASH_BYTES]){ 0xcd });
+    state_status_set_tee_pubkey(site.status, SPAN_LIT("\x30\x76"));
+    state_status_set_kept(site.status,
+                          &(struct state_kept){ .former = { { 0xee } }, .former_count = 1 });
     assert_int_equal(fetch(&site, "/status"), 200);
     assert_non_null(strstr(site.body, "\"former_master_secret_hashes\":[\"0xee00"));
     const char *text = site.body;
@@ -381,7 +381,7 @@ static void test_status_has_the_guides_fields(void **state) {
     assert_non_null(strstr(text, "\"master_secret_hash\":\"0xcd00"));
     assert_non_null(strstr(text, "\"is_operator\":false"));
     assert_non_null(strstr(text, "\"synced_from\":null,\"origin\":null,\"giver\":null}"));
-    service_status_set_master_hash(site.status, (const uint8_t[SERVICE_HASH_BYTES]){ 0 });
+    state_status_set_master_hash(site.status, (const uint8_t[STATE_HASH_BYTES]){ 0 });
     assert_int_equal(fetch(&site, "/status"), 200);
     assert_non_null(strstr(site.body, "\"state\":\"uninitialized\""));
     close_site(&site);
@@ -395,7 +395,7 @@ static void test_status_is_cached(void **state) {
     for (unsigned i = 0; i < HTTP_RECENT_PER_SECOND_MAX; i++) {
         assert_int_equal(fetch(&site, "/status"), 200);
     }
-    (void)service_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
+    (void)state_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
     assert_int_equal(fetch(&site, "/status"), 200);
     assert_non_null(strstr(site.body, "the node is starting"));
     mono_ms += 1000;
@@ -433,7 +433,7 @@ static void test_metrics(void **state) {
     (void)state;
     struct site site;
     open_site(&site);
-    service_status_set_tls(site.status, 1700);
+    state_status_set_tls(site.status, 1700);
     assert_int_equal(fetch(&site, "/metrics"), 200);
     assert_non_null(strstr((const char *)site.answer.ptr, "Content-Type: text/plain; version"));
     const char *text = site.body;
@@ -536,10 +536,10 @@ static void test_targets(void **state) {
 static void test_bounded(void **state) {
     (void)state;
     struct site site;
-    struct service_snapshot now;
+    struct state_snapshot now;
     struct http_text body = { .bytes_max = 100 };
     open_site(&site);
-    service_status_read(site.status, now_ms(), &now);
+    state_status_read(site.status, now_ms(), &now);
     http_write_metrics(&site.node, &now, &body);
     assert_true(body.failed);
     assert_true(body.len <= 100);

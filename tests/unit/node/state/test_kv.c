@@ -14,7 +14,7 @@
 #define DEADLINE_MS 60000u /* Far more than a thread takes to start. */
 
 struct waiter {
-    struct service_kv *kv;
+    struct state_store *kv;
     struct replica_now now;
     atomic_int tid;
     atomic_bool was_served;
@@ -22,12 +22,12 @@ struct waiter {
 
 static void *wait_for_it(void *arg) {
     struct waiter *w = arg;
-    static const struct service_clock clock;
-    const struct service_shared shared = { .kv = w->kv, .clock = &clock };
+    static const struct state_clock clock;
+    const struct state_shared shared = { .kv = w->kv, .clock = &clock };
     atomic_store(&w->tid, gettid());
-    (void)service_lock_now(&shared, &w->now);
+    (void)state_lock_now(&shared, &w->now);
     atomic_store(&w->was_served, true);
-    service_kv_unlock(w->kv, false);
+    state_store_unlock(w->kv, false);
     return NULL;
 }
 
@@ -48,8 +48,8 @@ static void test_takes_turns(void **state) {
     const struct store_cfg cfg = fixture_store_cfg();
     struct waiter w = { 0 };
     pthread_t thread = 0;
-    assert_ok(service_kv_init(&w.kv, &cfg));
-    (void)service_kv_lock(w.kv);
+    assert_ok(state_store_init(&w.kv, &cfg));
+    (void)state_store_lock(w.kv);
     assert_int_equal(pthread_create(&thread, NULL, wait_for_it, &w), 0);
     uint64_t until_ms = clock_mono_ms() + DEADLINE_MS;
     while (atomic_load(&w.tid) == 0 || !is_asleep(atomic_load(&w.tid))) {
@@ -61,13 +61,13 @@ static void test_takes_turns(void **state) {
         (void)sched_yield();
     }
     assert_false(atomic_load(&w.was_served));
-    service_kv_unlock(w.kv, false);
-    (void)service_kv_lock(w.kv);
+    state_store_unlock(w.kv, false);
+    (void)state_store_lock(w.kv);
     assert_true(atomic_load(&w.was_served));
     assert_true(w.now.mono_ms > asleep_ms);
-    service_kv_unlock(w.kv, false);
+    state_store_unlock(w.kv, false);
     assert_int_equal(pthread_join(thread, NULL), 0);
-    service_kv_close(&w.kv);
+    state_store_close(&w.kv);
 }
 
 int main(void) {

@@ -22,7 +22,7 @@
 #define PAGE_COUNT_MAX 8u
 
 static struct fixture node;
-static struct service_status *status;
+static struct state_status *status;
 static struct audit_writer writer;
 
 /* The responses of the last read, in the fixture's arena. */
@@ -45,18 +45,18 @@ static struct {
 
 static uint64_t now_cb(void *ctx) {
     (void)ctx;
-    return service_clock_unix_ms(&node.clock, clock_mono_ms());
+    return state_clock_unix_ms(&node.clock, clock_mono_ms());
 }
 
 static void set_clock(uint64_t elapsed_ms) {
-    service_clock_init(&node.clock, FIXTURE_SKEW_MS, clock_mono_ms(), FIXTURE_NOW_MS + elapsed_ms);
+    state_clock_init(&node.clock, FIXTURE_SKEW_MS, clock_mono_ms(), FIXTURE_NOW_MS + elapsed_ms);
 }
 
 static void open_node(uint64_t bytes_max) {
     fixture_open(&node);
     set_clock(0);
-    const struct service_status_cfg cfg = { .url = "", .wallet = { { 0xaa } } };
-    assert_ok(service_status_init(&status, &cfg));
+    const struct state_status_cfg cfg = { .url = "", .wallet = { { 0xaa } } };
+    assert_ok(state_status_init(&status, &cfg));
     assert_ok(audit_init(&node.shared.audit, &(struct audit_cfg){ .now_unix_ms = now_cb }));
     audit_writer_init(&writer, &(struct audit_writer_cfg){ &node.shared, status, bytes_max });
 }
@@ -67,7 +67,7 @@ static int close_node(void **state) {
     audit_counter_close(&node.worker.counter);
     audit_writer_close(&writer);
     audit_close(&node.shared.audit);
-    service_status_close(&status);
+    state_status_close(&status);
     fixture_close(&node);
     return 0;
 }
@@ -117,7 +117,7 @@ static void delete_record(struct span key) {
         .app_id = STORE_AUDIT_ID, .key = key, .now_unix_ms = now_cb(NULL), .was_here = true
     };
     struct store_written written;
-    assert_ok(service_kv_delete(node.shared.kv, &write, &written));
+    assert_ok(state_store_delete(node.shared.kv, &write, &written));
 }
 
 static void rotate_secret(void) {
@@ -148,13 +148,13 @@ static struct wallet signer_of(uint32_t generation) {
 static Novakms__V1__ReadAuditResponse fetch(size_t idx, ProtobufCBinaryData changed_after) {
     Novakms__V1__ReadAuditRequest in = NOVAKMS__V1__READ_AUDIT_REQUEST__INIT;
     Novakms__V1__ReadAuditResponse out = NOVAKMS__V1__READ_AUDIT_RESPONSE__INIT;
-    struct service_call call = { .caller = &node.caller,
-                                 .arena = &node.arena,
-                                 .now_unix_ms = now_cb(NULL) };
+    struct dispatch_call call = { .caller = &node.caller,
+                                  .arena = &node.arena,
+                                  .now_unix_ms = now_cb(NULL) };
     in.read_id = fixture_text("0123456789abcdef");
     in.after = idx == 0 ? in.after : pages[idx - 1].next;
     in.changed_after = changed_after;
-    assert_int_equal(service_read_audit(&node.worker, &call, status, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(audit_read_log(&node.worker, &call, status, &in, &out), DISPATCH_ANSWERED);
     return out;
 }
 
@@ -247,8 +247,8 @@ static void test_repeats_are_counted_once_across_periods(void **state) {
     static const unsigned calls_by_period[] = { 5, 1, 0, 0, 0, 3 };
     for (size_t period = 0; period < TEST_ROWS(calls_by_period); period++) {
         for (unsigned i = 0; i < calls_by_period[period]; i++) {
-            service_audit_use(&node.worker, fixture_call(&node), AUDIT_PATH_DERIVED, SPAN_LIT("p"),
-                              0);
+            dispatch_audit_use(&node.worker, fixture_call(&node), AUDIT_PATH_DERIVED, SPAN_LIT("p"),
+                               0);
             audit_collect(node.shared.audit, node.worker.counter, false);
         }
         audit_collect(node.shared.audit, node.worker.counter, true);
@@ -337,7 +337,7 @@ static void test_an_unreadable_last_segment_is_named(void **state) {
                                        .now_unix_ms = now_cb(NULL),
                                        .was_here = true };
     struct store_written written;
-    assert_ok(service_kv_put(node.shared.kv, &write, &written));
+    assert_ok(state_store_put(node.shared.kv, &write, &written));
     read_as(APP);
     assert_int_equal(found.verifier.problem_count, 1);
     assert_problem("events 4 and later of chain ");
@@ -349,7 +349,7 @@ static void test_an_unreadable_last_segment_is_named(void **state) {
  * the second step. */
 static void test_following_misses_no_event_that_is_written_during_a_read(void **state) {
     (void)state;
-    const unsigned before = (SERVICE_KV_LIST_STEP - 1) * PER_SEGMENT + 1;
+    const unsigned before = (STATE_STORE_LIST_STEP - 1) * PER_SEGMENT + 1;
     open_node(8192 * KIB);
     log_events(APP, AUDIT_SECRET_SET, before);
     log_events(APP + 1, AUDIT_SECRET_SET, 1);
@@ -425,8 +425,8 @@ static void add_tombstones(uint64_t bytes) {
         const struct audit_key key =
             audit_key_of(&(struct audit_head){ .app_id = 1, .first = i }, 1);
         delete_record(audit_key_span(&key));
-        store_app_stats(service_kv_lock(node.shared.kv), STORE_AUDIT_ID, &stats);
-        service_kv_unlock(node.shared.kv, false);
+        store_app_stats(state_store_lock(node.shared.kv), STORE_AUDIT_ID, &stats);
+        state_store_unlock(node.shared.kv, false);
     }
 }
 
@@ -511,7 +511,7 @@ static void test_a_loss_begins_at_the_newest_restored_backup(void **state) {
     static const uint8_t hold[REPLICA_HOLD_BYTES] = { [REPLICA_HOLD_BYTES - 1] = 1 };
     const struct audit_gap *gap = &found.last_gaps[AUDIT_GAP_DATA_LOST];
     open_node(1024 * KIB);
-    const struct service_own own = { &node.shared, node.master.hash, FIXTURE_NOW_MS };
+    const struct state_own own = { &node.shared, node.master.hash, FIXTURE_NOW_MS };
     assert_ok(audit_gaps_note_loss(&own, hold, FIXTURE_NOW_MS - DAY_MS));
     assert_ok(audit_gaps_note_loss(&own, hold, FIXTURE_NOW_MS - 2 * DAY_MS));
     assert_ok(audit_gaps_note_loss(&own, hold, 0));
@@ -521,7 +521,7 @@ static void test_a_loss_begins_at_the_newest_restored_backup(void **state) {
     assert_int_equal(gap->to_unix_ms, FIXTURE_NOW_MS);
 
     /* This is all that 0.2.0 records of a loss. */
-    assert_ok(service_own_put(&own, SPAN_LIT("data/lost"), SPAN_LIT("1")));
+    assert_ok(state_own_put(&own, SPAN_LIT("data/lost"), SPAN_LIT("1")));
     read_intact_as(APP);
     assert_int_equal(found.gap_counts[AUDIT_GAP_DATA_LOST], 2);
     set_clock(401 * DAY_MS);

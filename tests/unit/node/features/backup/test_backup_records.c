@@ -10,13 +10,13 @@ struct history {
 };
 
 static struct fixture f;
-static struct service_own own;
+static struct state_own own;
 
 static int setup(void **state) {
     (void)state;
     const struct store_cfg cfg = fixture_store_cfg();
     fixture_open_with(&f, (const uint8_t[KDF_MASTER_BYTES]){ 1 }, &cfg);
-    own = (struct service_own){ &f.shared, f.master.hash, FIXTURE_NOW_MS };
+    own = (struct state_own){ &f.shared, f.master.hash, FIXTURE_NOW_MS };
     return 0;
 }
 
@@ -28,7 +28,7 @@ static int teardown(void **state) {
 
 static struct history current(void) {
     struct history history = { 0 };
-    assert_ok(service_history_read(&own, history.id));
+    assert_ok(state_history_read(&own, history.id));
     return history;
 }
 
@@ -42,20 +42,20 @@ static void test_a_history_lasts_until_data_is_lost(void **state) {
     (void)state;
     struct history first = current();
     assert_false(backup_history_is_known(first.id));
-    assert_ok(service_history_ensure(&own, first.id));
+    assert_ok(state_history_ensure(&own, first.id));
     assert_true(backup_history_is_known(first.id));
     struct history again = { 0 };
-    assert_ok(service_history_ensure(&own, again.id));
-    assert_ok(service_history_renew(&own)); /* Nothing is awaiting a restore. */
+    assert_ok(state_history_ensure(&own, again.id));
+    assert_ok(state_history_renew(&own)); /* Nothing is awaiting a restore. */
     assert_true(is_current(&first));
 
     replica_set_hold(f.replica, f.master.hash, (const uint8_t[REPLICA_HOLD_BYTES]){ [15] = 1 });
     own.now_unix_ms -= 1000; /* The next node's clock is behind. */
-    assert_ok(service_history_renew(&own));
+    assert_ok(state_history_renew(&own));
     const struct history second = current();
     assert_false(is_current(&first));
     own.now_unix_ms += 2000;
-    assert_ok(service_history_renew(&own)); /* A retry. */
+    assert_ok(state_history_renew(&own)); /* A retry. */
     assert_true(is_current(&second));
 
     /* A restore writes the first record again, with a later timestamp. */
@@ -64,26 +64,26 @@ static void test_a_history_lasts_until_data_is_lost(void **state) {
     assert_ok(write_span(&w, SPAN_LIT("backup/history/")));
     assert_ok(write_span(&w, (struct span){ first.id, sizeof(first.id) }));
     assert_true(
-        service_kv_holds(f.shared.kv, AUTH_APP_ID_CLUSTER, writer_span(&w), FIXTURE_NOW_MS));
-    assert_ok(service_own_put(&own, writer_span(&w), SPAN_LIT("1")));
+        state_store_holds(f.shared.kv, AUTH_APP_ID_CLUSTER, writer_span(&w), FIXTURE_NOW_MS));
+    assert_ok(state_own_put(&own, writer_span(&w), SPAN_LIT("1")));
     assert_true(is_current(&second));
 
     replica_set_hold(f.replica, f.master.hash, (const uint8_t[REPLICA_HOLD_BYTES]){ [15] = 2 });
-    assert_ok(service_history_renew(&own));
+    assert_ok(state_history_renew(&own));
     assert_false(is_current(&second));
     assert_false(is_current(&first));
 }
 
 static void test_the_last_backup_never_goes_back(void **state) {
     (void)state;
-    assert_int_equal(service_last_backup_read(&own).unix_ms, 0);
-    assert_ok(service_last_backup_note(&own, &(struct service_last_backup){ 2000, 7 }));
-    assert_ok(service_last_backup_note(&own, &(struct service_last_backup){ 1000, 8 }));
-    assert_int_equal(service_last_backup_read(&own).unix_ms, 2000);
-    assert_int_equal(service_last_backup_read(&own).permission_until_unix_s, 7);
-    assert_ok(service_last_backup_note(&own, &(struct service_last_backup){ 3000, 0 }));
-    assert_int_equal(service_last_backup_read(&own).unix_ms, 3000);
-    assert_int_equal(service_last_backup_read(&own).permission_until_unix_s, 0);
+    assert_int_equal(backup_last_read(&own).unix_ms, 0);
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 2000, 7 }));
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 1000, 8 }));
+    assert_int_equal(backup_last_read(&own).unix_ms, 2000);
+    assert_int_equal(backup_last_read(&own).permission_until_unix_s, 7);
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 3000, 0 }));
+    assert_int_equal(backup_last_read(&own).unix_ms, 3000);
+    assert_int_equal(backup_last_read(&own).permission_until_unix_s, 0);
 }
 
 int main(void) {

@@ -59,8 +59,8 @@ static void assert_plain(const struct store *s, const char *name, uint64_t now, 
     const struct store_remote ciphertext = { .app_id = APP_ID,
                                              .key = record.key,
                                              .ciphertext = record.ciphertext };
-    assert_true(service_seal_is_good(&keys->seal, &ciphertext, plain));
-    assert_int_equal(record.ciphertext.len, strlen(want) + SERVICE_SEAL_BYTES);
+    assert_true(state_seal_is_good(&keys->seal, &ciphertext, plain));
+    assert_int_equal(record.ciphertext.len, strlen(want) + STATE_SEAL_BYTES);
     assert_memory_equal(plain, want, strlen(want));
     keys_apps_close(&apps);
 }

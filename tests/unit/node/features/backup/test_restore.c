@@ -26,7 +26,7 @@ static struct backup_record backed_up(const char *key, const char *value) {
                                     .key = span_str(key),
                                     .stamp = { (FIXTURE_NOW_MS - 10) << 16, { 9 } } };
     assert_ok(
-        service_seal_value(&f.worker, &f.call, record.key, span_str(value), &record.ciphertext));
+        dispatch_seal_value(&f.worker, &f.call, record.key, span_str(value), &record.ciphertext));
     return record;
 }
 
@@ -35,7 +35,7 @@ static int setup(void **state) {
     const struct store_cfg limits = fixture_store_cfg();
     fixture_open_with(&f, (const uint8_t[KDF_MASTER_BYTES]){ 1 }, &limits);
     f.caller.app_id = APP_ID;
-    f.call = (struct service_call){ .caller = &f.caller, .arena = &f.arena };
+    f.call = (struct dispatch_call){ .caller = &f.caller, .arena = &f.arena };
     cfg = (struct backup_service_cfg){ .shared = &f.shared, .serve_data = serve_data_cb };
     records[0] = backed_up(ADDRESS, "address of abc");
     records[1] = backed_up(KEY, "abc");
@@ -50,22 +50,22 @@ static int teardown(void **state) {
 }
 
 static void put(const char *key, const char *value, uint64_t unix_ms) {
-    const struct service_put write = { .key = span_str(key), .value = span_str(value) };
+    const struct kv_put write = { .key = span_str(key), .value = span_str(value) };
     struct store_stamp stamp;
     f.call.now_unix_ms = unix_ms;
-    assert_true(service_put_one(&f.worker, &f.call, &write, &stamp, &why));
+    assert_true(dispatch_put_one(&f.worker, &f.call, &write, &stamp, &why));
 }
 
 /* want is NULL for an absent key. */
 static void assert_holds(const char *key, const char *want) {
-    const struct service_kv_query query = { .app_id = APP_ID,
-                                            .key = span_str(key),
-                                            .ciphertext_bytes_max = SIZE_MAX };
-    struct service_kv_value value = { 0 };
-    struct rc rc = service_get_one(&f.worker, &f.call, &query, &value, &why);
+    const struct state_store_query query = { .app_id = APP_ID,
+                                             .key = span_str(key),
+                                             .ciphertext_bytes_max = SIZE_MAX };
+    struct state_store_value value = { 0 };
+    struct rc rc = dispatch_get_one(&f.worker, &f.call, &query, &value, &why);
     assert_int_equal(rc.err, want == NULL ? E_NOT_FOUND : E_OK);
     if (want != NULL && rc.err == E_OK) {
-        const ProtobufCBinaryData plain = service_plain(&value);
+        const ProtobufCBinaryData plain = dispatch_plain(&value);
         assert_true(span_equal((struct span){ plain.data, plain.len }, span_str(want)));
     }
 }
@@ -79,7 +79,7 @@ static struct restore_job *stage(void) {
     /* The file is of a later generation, whose secret does not encrypt the values. */
     const struct backup_header header = { .version = BACKUP_VERSION_2, .secret_hash = { 7 } };
     const struct backup_head end = { .number = 1, .is_end = true, .record_count = 2 };
-    const struct backup_restorer_cfg restorer = { .limits = service_kv_cfg(f.shared.kv),
+    const struct backup_restorer_cfg restorer = { .limits = state_store_cfg(f.shared.kv),
                                                   .header = &header,
                                                   .end = &end };
     const struct backup_opened chunk = { .tag = { tag, sizeof(tag) },
@@ -141,7 +141,7 @@ static void test_a_full_restore_continues_only_in_its_hold(void **state) {
 static void test_a_restore_waits_for_a_mark_from_the_future(void **state) {
     (void)state;
     struct restore_job *job = stage();
-    job->begun.hlc = (FIXTURE_NOW_MS + service_kv_cfg(f.shared.kv)->clock_skew_ms + 1) << 16;
+    job->begun.hlc = (FIXTURE_NOW_MS + state_store_cfg(f.shared.kv)->clock_skew_ms + 1) << 16;
     assert_err(restore_job_advance(job, &step, &why), AGAIN);
     assert_holds(KEY, NULL);
     const struct backup_step later = { &all, FIXTURE_NOW_MS + 2 };

@@ -56,9 +56,9 @@ static void test_derive(void **state) {
     in.length = row->length;
     in.kdf = (Novakms__V1__Kdf)row->kdf;
     Novakms__V1__DeriveResponse out;
-    enum service_outcome outcome = CALL(&f, derive, derive_response, &in, &out);
+    enum dispatch_outcome outcome = CALL(&f, kv_derive, derive_response, &in, &out);
     if (row->why == NULL) {
-        assert_int_equal(outcome, SERVICE_ANSWERED);
+        assert_int_equal(outcome, DISPATCH_ANSWERED);
         assert_int_equal(out.key.len, row->length == 0 ? 32 : row->length);
     } else {
         assert_failed(&f, outcome, INVALID_ARGUMENT);
@@ -90,13 +90,13 @@ static void test_derive_vectors(void **state) {
         in.context = fixture_bytes(context.ptr, context.len);
         in.length = (uint32_t)want.len;
         Novakms__V1__DeriveResponse out;
-        enum service_outcome outcome = CALL(&f, derive, derive_response, &in, &out);
+        enum dispatch_outcome outcome = CALL(&f, kv_derive, derive_response, &in, &out);
         if (span_equal(path, SPAN_LIT("data_key"))) {
             assert_failed(&f, outcome, INVALID_ARGUMENT);
             f.worker.takes_old_paths = true;
-            outcome = CALL(&f, derive, derive_response, &in, &out);
+            outcome = CALL(&f, kv_derive, derive_response, &in, &out);
         }
-        assert_int_equal(outcome, SERVICE_ANSWERED);
+        assert_int_equal(outcome, DISPATCH_ANSWERED);
         assert_int_equal(out.key.len, want.len);
         assert_memory_equal(out.key.data, want.ptr, want.len);
         fixture_close(&f);
@@ -112,15 +112,15 @@ static void test_old_paths(void **state) {
     struct fixture f;
     fixture_open(&f);
     f.worker.takes_old_paths = true;
-    uint8_t filler[SERVICE_OLD_PATH_BYTES_MAX + 1];
+    uint8_t filler[DISPATCH_OLD_PATH_BYTES_MAX + 1];
     memset(filler, 'p', sizeof(filler));
     for (size_t over = 0; over < 4; over++) { /* None, the path, the context, both. */
         Novakms__V1__DeriveRequest in = NOVAKMS__V1__DERIVE_REQUEST__INIT;
-        in.path = fixture_bytes(filler, SERVICE_OLD_PATH_BYTES_MAX + (over & 1));
-        in.context = fixture_bytes(filler, SERVICE_OLD_PATH_BYTES_MAX + (over >> 1));
+        in.path = fixture_bytes(filler, DISPATCH_OLD_PATH_BYTES_MAX + (over & 1));
+        in.context = fixture_bytes(filler, DISPATCH_OLD_PATH_BYTES_MAX + (over >> 1));
         Novakms__V1__DeriveResponse out;
-        enum service_outcome outcome = CALL(&f, derive, derive_response, &in, &out);
-        assert_int_equal(outcome, over == 0 ? SERVICE_ANSWERED : SERVICE_FAILED);
+        enum dispatch_outcome outcome = CALL(&f, kv_derive, derive_response, &in, &out);
+        assert_int_equal(outcome, over == 0 ? DISPATCH_ANSWERED : DISPATCH_FAILED);
     }
     fixture_close(&f);
 }
@@ -133,15 +133,15 @@ static void test_app_zero_is_refused(void **state) {
     Novakms__V1__DeriveRequest in = NOVAKMS__V1__DERIVE_REQUEST__INIT;
     in.path = fixture_text("disk");
     Novakms__V1__DeriveResponse out;
-    assert_failed(&f, CALL(&f, derive, derive_response, &in, &out), PERMISSION_DENIED);
+    assert_failed(&f, CALL(&f, kv_derive, derive_response, &in, &out), PERMISSION_DENIED);
     Novakms__V1__PutRequest put = NOVAKMS__V1__PUT_REQUEST__INIT;
     put.key = fixture_text("k");
     Novakms__V1__PutResponse put_out;
-    assert_failed(&f, CALL(&f, put, put_response, &put, &put_out), PERMISSION_DENIED);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &put, &put_out), PERMISSION_DENIED);
     Novakms__V1__DeleteRequest del = NOVAKMS__V1__DELETE_REQUEST__INIT;
     del.key = fixture_text("k");
     Novakms__V1__DeleteResponse del_out;
-    assert_failed(&f, CALL(&f, delete, delete_response, &del, &del_out), PERMISSION_DENIED);
+    assert_failed(&f, CALL(&f, kv_delete, delete_response, &del, &del_out), PERMISSION_DENIED);
     fixture_close(&f);
 }
 
@@ -156,7 +156,7 @@ static void test_put_get_delete(void **state) {
     assert_true(store_stamp_is_none(&f.call.stamp));
     fixture_put_text(&f, "k", "one");
     fixture_put_text(&f, "k", "two");
-    assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
+    assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
     assert_bytes_equal(got.value, "two");
     assert_int_equal(got.expires_unix_ms, 0);
     assert_false(got.may_miss);
@@ -164,12 +164,12 @@ static void test_put_get_delete(void **state) {
     Novakms__V1__DeleteRequest in = NOVAKMS__V1__DELETE_REQUEST__INIT;
     in.key = fixture_text("k");
     Novakms__V1__DeleteResponse out;
-    assert_int_equal(CALL(&f, delete, delete_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_delete, delete_response, &in, &out), DISPATCH_ANSWERED);
     assert_true(out.existed);
     uint64_t deleted_hlc = out.stamp->hlc;
     assert_failed(&f, fixture_get(&f, "k", &got), NOT_FOUND);
     assert_int_equal(f.call.stamp.hlc, deleted_hlc);
-    assert_int_equal(CALL(&f, delete, delete_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_delete, delete_response, &in, &out), DISPATCH_ANSWERED);
     assert_false(out.existed);
     fixture_close(&f);
 }
@@ -190,8 +190,8 @@ static void test_data_that_awaits_a_restore(void **state) {
     derive.path = fixture_text("p");
     assert_failed(&f, fixture_get(&f, "k", &got), UNAVAILABLE);
     assert_failed(&f, fixture_put(&f, &value, NULL), UNAVAILABLE);
-    assert_failed(&f, CALL(&f, list, list_response, &list, &listed), UNAVAILABLE);
-    assert_int_equal(CALL(&f, derive, derive_response, &derive, &derived), SERVICE_ANSWERED);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &list, &listed), UNAVAILABLE);
+    assert_int_equal(CALL(&f, kv_derive, derive_response, &derive, &derived), DISPATCH_ANSWERED);
     is_held = false;
     assert_failed(&f, fixture_get(&f, "k", &got), NOT_FOUND);
     fixture_close(&f);
@@ -207,11 +207,11 @@ static void test_put_only_new(void **state) {
     in.key = fixture_text("k");
     in.value = fixture_text("first");
     in.only_new = true;
-    assert_int_equal(CALL(&f, put, put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_put, put_response, &in, &out), DISPATCH_ANSWERED);
     in.value = fixture_text("second");
-    assert_failed(&f, CALL(&f, put, put_response, &in, &out), ALREADY_EXISTS);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &in, &out), ALREADY_EXISTS);
     assert_true(store_stamp_is_none(&f.call.stamp)); /* It would say that the write was made. */
-    assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
+    assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
     assert_bytes_equal(got.value, "first");
     fixture_close(&f);
 }
@@ -226,22 +226,22 @@ static void test_put_again(void **state) {
     in.value = fixture_text("first");
     in.only_new = true;
     in.or_same = true;
-    assert_int_equal(CALL(&f, put, put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_put, put_response, &in, &out), DISPATCH_ANSWERED);
     uint64_t hlc = out.stamp->hlc;
-    assert_int_equal(CALL(&f, put, put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_put, put_response, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.stamp->hlc, hlc); /* Not written again. */
     in.ttl_ms = 1000;
-    assert_failed(&f, CALL(&f, put, put_response, &in, &out), ALREADY_EXISTS);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &in, &out), ALREADY_EXISTS);
     in.ttl_ms = 0;
     static const char *const others[] = { "firsT", "firs", "first ", "" };
     for (size_t i = 0; i < 4; i++) {
         in.value = fixture_text(others[i]);
-        assert_failed(&f, CALL(&f, put, put_response, &in, &out), ALREADY_EXISTS);
+        assert_failed(&f, CALL(&f, kv_put, put_response, &in, &out), ALREADY_EXISTS);
         assert_true(store_stamp_is_none(&f.call.stamp));
     }
     in.value = fixture_text("first");
     in.or_same = false;
-    assert_failed(&f, CALL(&f, put, put_response, &in, &out), ALREADY_EXISTS);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &in, &out), ALREADY_EXISTS);
     fixture_close(&f);
 }
 
@@ -256,9 +256,9 @@ static void test_value_sizes(void **state) {
     static const size_t sizes[] = { 0, 1, 2000, 2008, 2009, 2049, FIXTURE_VALUE_MAX };
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         const struct fixture_value arg = { "k", value, sizes[i], 0 };
-        assert_int_equal(fixture_put(&f, &arg, NULL), SERVICE_ANSWERED);
+        assert_int_equal(fixture_put(&f, &arg, NULL), DISPATCH_ANSWERED);
         Novakms__V1__GetResponse got;
-        assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
+        assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
         assert_int_equal(got.value.len, sizes[i]);
         assert_memory_equal(got.value.data, value, sizes[i]);
     }
@@ -277,7 +277,7 @@ static void test_key_sizes(void **state) {
     key[1024] = '\0';
     fixture_put_text(&f, key, "v");
     Novakms__V1__GetResponse got;
-    assert_int_equal(fixture_get(&f, key, &got), SERVICE_ANSWERED);
+    assert_int_equal(fixture_get(&f, key, &got), DISPATCH_ANSWERED);
     key[1024] = 'k';
     key[1025] = '\0';
     const struct fixture_value over = { key, "v", 1, 0 };
@@ -295,16 +295,16 @@ static void test_time_to_live(void **state) {
     struct fixture f;
     fixture_open(&f);
     const struct fixture_value arg = { "k", "v", 1, 1000 };
-    assert_int_equal(fixture_put(&f, &arg, NULL), SERVICE_ANSWERED);
+    assert_int_equal(fixture_put(&f, &arg, NULL), DISPATCH_ANSWERED);
     Novakms__V1__GetResponse got;
-    assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
+    assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
     assert_int_equal(got.expires_unix_ms, FIXTURE_NOW_MS + 1000);
-    service_clock_init(&f.clock, FIXTURE_SKEW_MS, 0, FIXTURE_NOW_MS + 999);
-    assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
-    service_clock_init(&f.clock, FIXTURE_SKEW_MS, 0, FIXTURE_NOW_MS + 1000);
+    state_clock_init(&f.clock, FIXTURE_SKEW_MS, 0, FIXTURE_NOW_MS + 999);
+    assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
+    state_clock_init(&f.clock, FIXTURE_SKEW_MS, 0, FIXTURE_NOW_MS + 1000);
     assert_failed(&f, fixture_get(&f, "k", &got), NOT_FOUND);
     const struct fixture_value longest = { "k", "v", 1, STORE_TTL_MS_MAX };
-    assert_int_equal(fixture_put(&f, &longest, NULL), SERVICE_ANSWERED);
+    assert_int_equal(fixture_put(&f, &longest, NULL), DISPATCH_ANSWERED);
     const struct fixture_value over = { "k", "v", 1, STORE_TTL_MS_MAX + 1 };
     assert_failed(&f, fixture_put(&f, &over, NULL), INVALID_ARGUMENT);
     const struct fixture_value greatest = { "k", "v", 1, UINT64_MAX };
@@ -322,18 +322,18 @@ static void test_durability_needs_peers(void **state) {
     in.value = fixture_text("v");
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
     Novakms__V1__PutResponse out;
-    assert_failed(&f, CALL(&f, put, put_response, &in, &out), FAILED_PRECONDITION);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &in, &out), FAILED_PRECONDITION);
     assert_non_null(strstr(f.call.why.text, "nothing was stored"));
     Novakms__V1__DeleteRequest del = NOVAKMS__V1__DELETE_REQUEST__INIT;
     del.key = fixture_text("k");
     del.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
     Novakms__V1__DeleteResponse del_out;
-    assert_failed(&f, CALL(&f, delete, delete_response, &del, &del_out), FAILED_PRECONDITION);
+    assert_failed(&f, CALL(&f, kv_delete, delete_response, &del, &del_out), FAILED_PRECONDITION);
     struct store_stats stats;
-    service_kv_stats(f.shared.kv, &stats);
+    state_store_stats(f.shared.kv, &stats);
     assert_int_equal(stats.key_count + stats.tombstone_count, 0);
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-    assert_int_equal(CALL(&f, put, put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_put, put_response, &in, &out), DISPATCH_ANSWERED);
     assert_non_null(out.stamp);
     fixture_close(&f);
 }
@@ -349,32 +349,32 @@ static void test_durability_waits(void **state) {
     in.value = fixture_text("v");
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
     Novakms__V1__PutResponse out;
-    assert_int_equal(CALL(&f, put, put_response, &in, &out), SERVICE_WAITS);
-    struct service_call call = f.call;
+    assert_int_equal(CALL(&f, kv_put, put_response, &in, &out), DISPATCH_WAITS);
+    struct dispatch_call call = f.call;
     const struct store_stamp stamp = call.written.stamp;
     assert_int_equal(call.written.count, 1);
-    assert_int_equal(service_put(&f.worker, &call, &in, &out), SERVICE_WAITS);
+    assert_int_equal(kv_put(&f.worker, &call, &in, &out), DISPATCH_WAITS);
     call.is_over = true;
-    assert_int_equal(service_put(&f.worker, &call, &in, &out), SERVICE_FAILED);
+    assert_int_equal(kv_put(&f.worker, &call, &in, &out), DISPATCH_FAILED);
     assert_int_equal(call.why.code, STATUS_DEADLINE_EXCEEDED);
     assert_non_null(strstr(call.why.text, "stored here and on 0 peers"));
     assert_int_equal(store_stamp_compare(&call.stamp, &stamp), 0);
     (void)fixture_pull(&f, 2, &stamp);
     call.why.code = STATUS_OK;
-    assert_int_equal(service_put(&f.worker, &call, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(kv_put(&f.worker, &call, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.stamp->hlc, stamp.hlc);
     struct store_stats stats;
-    service_kv_stats(f.shared.kv, &stats);
+    state_store_stats(f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 1);
 
     Novakms__V1__DeleteRequest del = NOVAKMS__V1__DELETE_REQUEST__INIT;
     del.key = in.key;
     del.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
     Novakms__V1__DeleteResponse del_out;
-    assert_int_equal(CALL(&f, delete, delete_response, &del, &del_out), SERVICE_WAITS);
+    assert_int_equal(CALL(&f, kv_delete, delete_response, &del, &del_out), DISPATCH_WAITS);
     call = f.call;
     (void)fixture_pull(&f, 1, &call.written.stamp);
-    assert_int_equal(service_delete(&f.worker, &call, &del, &del_out), SERVICE_ANSWERED);
+    assert_int_equal(kv_delete(&f.worker, &call, &del, &del_out), DISPATCH_ANSWERED);
     assert_true(del_out.existed);
     fixture_close(&f);
 }
@@ -397,25 +397,25 @@ static void test_batch_durability(void **state) {
     in.entries = list;
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
     Novakms__V1__BatchPutResponse out;
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_WAITS);
-    struct service_call call = f.call;
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_WAITS);
+    struct dispatch_call call = f.call;
     assert_int_equal(call.written.count, 2);
     call.is_over = true;
-    assert_int_equal(service_batch_put(&f.worker, &call, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(kv_batch_put(&f.worker, &call, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.items[0]->status->code, STATUS_DEADLINE_EXCEEDED);
     assert_int_equal(out.items[1]->status->code, STATUS_INVALID_ARGUMENT);
     assert_int_equal(out.items[2]->status->code, STATUS_DEADLINE_EXCEEDED);
     assert_non_null(out.items[2]->stamp);
 
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_WAITS);
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_WAITS);
     call = f.call;
     (void)fixture_pull(&f, 1, &call.written.stamp);
-    assert_int_equal(service_batch_put(&f.worker, &call, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(kv_batch_put(&f.worker, &call, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.items[0]->status->code, STATUS_OK);
     in.n_entries = 2;
     in.entries = list + 1;
     entries[2].key = fixture_text(""); /* Nothing is stored: there is nothing to wait for. */
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_ANSWERED);
     fixture_close(&f);
 }
 
@@ -424,11 +424,11 @@ static void drop_data_cb(void *ctx) {
     struct fixture *f = ctx;
     const uint8_t writer[STORE_WRITER_BYTES] = { 0xaa, 2 };
     const struct replica_now now = { .unix_ms = FIXTURE_NOW_MS };
-    struct store *store = service_kv_lock(f->shared.kv);
+    struct store *store = state_store_lock(f->shared.kv);
     if (store_writer(store)[1] == 1) {
         replica_begin_again(f->replica, store, writer, &now);
     }
-    service_kv_unlock(f->shared.kv, false);
+    state_store_unlock(f->shared.kv, false);
 }
 
 /* The first item is gone, and who knows the second one need not know it: neither is acknowledged. */
@@ -436,7 +436,7 @@ static void test_a_batch_loses_its_first_item(void **state) {
     (void)state;
     struct fixture f;
     fixture_open(&f);
-    assert_ok(service_kv_listen(f.shared.kv, drop_data_cb, &f));
+    assert_ok(state_store_listen(f.shared.kv, drop_data_cb, &f));
     Novakms__V1__BatchPutEntry entries[2];
     Novakms__V1__BatchPutEntry *list[2] = { &entries[0], &entries[1] };
     for (size_t i = 0; i < 2; i++) {
@@ -449,11 +449,11 @@ static void test_a_batch_loses_its_first_item(void **state) {
     in.entries = list;
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
     Novakms__V1__BatchPutResponse out;
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_ANSWERED);
     assert_true(out.may_miss);
     assert_int_equal(out.items[0]->status->code, STATUS_UNKNOWN);
     assert_int_equal(out.items[1]->status->code, STATUS_UNKNOWN);
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_ANSWERED);
     assert_false(out.may_miss);
     assert_int_equal(out.items[0]->status->code, STATUS_OK);
     fixture_close(&f);
@@ -469,7 +469,7 @@ static void test_apps_are_isolated(void **state) {
     assert_failed(&f, fixture_get(&f, "k", &got), NOT_FOUND);
     fixture_put_text(&f, "k", "of app 8");
     f.caller.app_id = 7;
-    assert_int_equal(fixture_get(&f, "k", &got), SERVICE_ANSWERED);
+    assert_int_equal(fixture_get(&f, "k", &got), DISPATCH_ANSWERED);
     assert_bytes_equal(got.value, "of app 7");
     fixture_close(&f);
 }
@@ -480,30 +480,30 @@ static void test_ciphertexts_cannot_be_moved(void **state) {
     struct fixture f;
     fixture_open(&f);
     fixture_put_text(&f, "k", "secret");
-    struct service_kv_query query = { .app_id = 7,
-                                      .key = SPAN_LIT("k"),
-                                      .now_unix_ms = FIXTURE_NOW_MS,
-                                      .ciphertext_bytes_max = SIZE_MAX };
-    struct service_kv_value value;
+    struct state_store_query query = { .app_id = 7,
+                                       .key = SPAN_LIT("k"),
+                                       .now_unix_ms = FIXTURE_NOW_MS,
+                                       .ciphertext_bytes_max = SIZE_MAX };
+    struct state_store_value value;
     struct arena arena;
     arena_init(&arena, 1 << 20);
-    assert_ok(service_kv_get(f.shared.kv, &query, &arena, &value));
-    assert_int_equal(value.ciphertext_len, 6 + SERVICE_SEAL_BYTES);
+    assert_ok(state_store_get(f.shared.kv, &query, &arena, &value));
+    assert_int_equal(value.ciphertext_len, 6 + STATE_SEAL_BYTES);
     struct store_write write = { .app_id = 7,
                                  .key = SPAN_LIT("other"),
                                  .ciphertext = { value.ciphertext, value.ciphertext_len },
                                  .now_unix_ms = FIXTURE_NOW_MS };
     struct store_written written;
-    assert_ok(service_kv_put(f.shared.kv, &write, &written));
+    assert_ok(state_store_put(f.shared.kv, &write, &written));
     Novakms__V1__GetResponse got;
     assert_failed(&f, fixture_get(&f, "other", &got), DATA_LOSS);
     write.app_id = 8;
     write.key = SPAN_LIT("k");
-    assert_ok(service_kv_put(f.shared.kv, &write, &written));
+    assert_ok(state_store_put(f.shared.kv, &write, &written));
     f.caller.app_id = 8;
     assert_failed(&f, fixture_get(&f, "k", &got), DATA_LOSS);
     write.ciphertext = SPAN_LIT("short");
-    assert_ok(service_kv_put(f.shared.kv, &write, &written));
+    assert_ok(state_store_put(f.shared.kv, &write, &written));
     assert_failed(&f, fixture_get(&f, "k", &got), DATA_LOSS);
     arena_close(&arena);
     fixture_close(&f);
@@ -518,14 +518,14 @@ static void test_values_are_encrypted(void **state) {
     fixture_put_text(&f, "b", "the same value");
     struct arena arena;
     arena_init(&arena, 1 << 20);
-    struct service_kv_value values[2];
+    struct state_store_value values[2];
     static const char *const keys[] = { "a", "b" };
     for (size_t i = 0; i < 2; i++) {
-        const struct service_kv_query query = { .app_id = 7,
-                                                .key = span_str(keys[i]),
-                                                .now_unix_ms = FIXTURE_NOW_MS,
-                                                .ciphertext_bytes_max = SIZE_MAX };
-        assert_ok(service_kv_get(f.shared.kv, &query, &arena, &values[i]));
+        const struct state_store_query query = { .app_id = 7,
+                                                 .key = span_str(keys[i]),
+                                                 .now_unix_ms = FIXTURE_NOW_MS,
+                                                 .ciphertext_bytes_max = SIZE_MAX };
+        assert_ok(state_store_get(f.shared.kv, &query, &arena, &values[i]));
         for (size_t at = 0; at + 4 <= values[i].ciphertext_len; at++) {
             struct span window = { values[i].ciphertext + at, 4 };
             assert_false(span_equal(window, SPAN_LIT("same")));
@@ -550,11 +550,11 @@ static void test_quota_names_the_limit(void **state) {
     static const uint8_t value[FIXTURE_VALUE_MAX] = { 1 };
     const struct fixture_value first = { "a", value, 4000, 0 };
     const struct fixture_value second = { "b", value, 4000, 0 };
-    assert_int_equal(fixture_put(&f, &first, NULL), SERVICE_ANSWERED);
+    assert_int_equal(fixture_put(&f, &first, NULL), DISPATCH_ANSWERED);
     assert_failed(&f, fixture_put(&f, &second, NULL), RESOURCE_EXHAUSTED);
     assert_non_null(strstr(f.call.why.text, "MAX_APP_STORAGE is 8192"));
     f.caller.app_id = 8;
-    assert_int_equal(fixture_put(&f, &first, NULL), SERVICE_ANSWERED);
+    assert_int_equal(fixture_put(&f, &first, NULL), DISPATCH_ANSWERED);
     f.caller.app_id = 9;
     assert_failed(&f, fixture_put(&f, &first, NULL), RESOURCE_EXHAUSTED);
     assert_non_null(strstr(f.call.why.text, "MAX_STORE_BYTES is 16000"));
@@ -564,9 +564,9 @@ static void test_quota_names_the_limit(void **state) {
         Novakms__V1__DeleteRequest in = NOVAKMS__V1__DELETE_REQUEST__INIT;
         in.key = fixture_text(keys[i]);
         Novakms__V1__DeleteResponse out;
-        enum service_outcome outcome = CALL(&f, delete, delete_response, &in, &out);
+        enum dispatch_outcome outcome = CALL(&f, kv_delete, delete_response, &in, &out);
         if (i < 2) {
-            assert_int_equal(outcome, SERVICE_ANSWERED);
+            assert_int_equal(outcome, DISPATCH_ANSWERED);
         } else {
             assert_failed(&f, outcome, RESOURCE_EXHAUSTED);
             assert_non_null(strstr(f.call.why.text, "MAX_TOMBSTONES_PER_APP is 2"));
@@ -582,7 +582,7 @@ static void test_who_am_i(void **state) {
     f.caller.is_kms_member = true;
     Novakms__V1__WhoAmIRequest in = NOVAKMS__V1__WHO_AM_IREQUEST__INIT;
     Novakms__V1__WhoAmIResponse out;
-    assert_int_equal(CALL(&f, who_am_i, who_am_iresponse, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_who_am_i, who_am_iresponse, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.app_id, 7);
     assert_int_equal(out.version_id, 8);
     assert_int_equal(out.instance_id, 9);

@@ -23,9 +23,9 @@ static void put_meanwhile(struct worker *w, const char *key, const char *value) 
 
 /* The members are pulled from, and tell nothing new. */
 static void answer_members(struct worker *w) {
-    struct store *store = service_kv_lock(w->f.shared.kv);
+    struct store *store = state_store_lock(w->f.shared.kv);
     fixture_answer_pulls(&w->f, store);
-    service_kv_unlock(w->f.shared.kv, true);
+    state_store_unlock(w->f.shared.kv, true);
     run_posted(w);
 }
 
@@ -77,14 +77,14 @@ static void test_absence_is_not_proven_in_time(void **state) {
     struct rpc_call hasty;
     open_worker(&w, 0); /* Whatever a read waits for its caller's writes. */
     fixture_set_members(&w.f, 2);
-    start_sure_get(&w, &late, SERVICE_ANSWER_MARGIN_MIN_MS + 1);
+    start_sure_get(&w, &late, DISPATCH_ANSWER_MARGIN_MIN_MS + 1);
     assert_false(is_over(&late));
     run_until_over(&w, &late);
     expect_failed(&late, STATUS_UNAVAILABLE);
     assert_string_equal(late.why.text,
                         "the key has no value on this node, but only 0 of 1 members confirmed in "
                         "time that no write is missing");
-    start_sure_get(&w, &hasty, SERVICE_ANSWER_MARGIN_MIN_MS);
+    start_sure_get(&w, &hasty, DISPATCH_ANSWER_MARGIN_MIN_MS);
     expect_failed(&hasty, STATUS_UNAVAILABLE);
     close_worker(&w);
 }

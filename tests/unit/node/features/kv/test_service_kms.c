@@ -47,7 +47,7 @@ static void test_wait_ends_when_the_write_is_known(void **state) {
     open_worker(&w, 60000);
     fixture_put_text(&w.f, "k", "v");
     uint8_t own[STORE_WRITER_BYTES];
-    service_kv_writer(w.f.shared.kv, own);
+    state_store_writer(w.f.shared.kv, own);
     struct rpc_call known;
     struct rpc_call unknown;
     uint64_t hlc = (FIXTURE_NOW_MS + 1000) << 16;
@@ -106,12 +106,12 @@ static void test_wait_ends_before_the_deadline(void **state) {
     struct store_stamp stamp = { .hlc = FIXTURE_NOW_MS << 16 };
     memcpy(stamp.writer, stranger, sizeof(stamp.writer));
     struct rpc_call call;
-    start_get_within(&w, &call, &stamp, SERVICE_ANSWER_MARGIN_MIN_MS + 1);
+    start_get_within(&w, &call, &stamp, DISPATCH_ANSWER_MARGIN_MIN_MS + 1);
     assert_int_equal(call.failed_count, 0);
     run_until_over(&w, &call);
     expect_failed(&call, STATUS_NOT_FOUND);
     assert_true(call.details.may_miss);
-    start_get_within(&w, &call, &stamp, SERVICE_ANSWER_MARGIN_MIN_MS); /* No time to wait. */
+    start_get_within(&w, &call, &stamp, DISPATCH_ANSWER_MARGIN_MIN_MS); /* No time to wait. */
     assert_int_equal(call.failed_count, 1);
     assert_true(call.details.may_miss);
     close_worker(&w);
@@ -121,15 +121,15 @@ static void test_waiting_is_bounded(void **state) {
     (void)state;
     struct worker w;
     open_worker(&w, 60000);
-    struct rpc_call *calls = calloc(SERVICE_WAIT_COUNT_MAX + 1, sizeof(*calls));
+    struct rpc_call *calls = calloc(DISPATCH_WAIT_COUNT_MAX + 1, sizeof(*calls));
     assert_non_null(calls);
-    for (size_t i = 0; i <= SERVICE_WAIT_COUNT_MAX; i++) {
+    for (size_t i = 0; i <= DISPATCH_WAIT_COUNT_MAX; i++) {
         start_get(&w, &calls[i], stranger, FIXTURE_NOW_MS << 16);
     }
-    assert_int_equal(calls[SERVICE_WAIT_COUNT_MAX - 1].failed_count, 0);
-    assert_int_equal(calls[SERVICE_WAIT_COUNT_MAX].failed_count, 1);
-    assert_true(calls[SERVICE_WAIT_COUNT_MAX].details.may_miss);
-    for (size_t i = 0; i < SERVICE_WAIT_COUNT_MAX; i++) {
+    assert_int_equal(calls[DISPATCH_WAIT_COUNT_MAX - 1].failed_count, 0);
+    assert_int_equal(calls[DISPATCH_WAIT_COUNT_MAX].failed_count, 1);
+    assert_true(calls[DISPATCH_WAIT_COUNT_MAX].details.may_miss);
+    for (size_t i = 0; i < DISPATCH_WAIT_COUNT_MAX; i++) {
         calls[i].end_cb(calls[i].end_ctx);
     }
     free(calls);
@@ -143,7 +143,7 @@ static void test_waiting_bytes_are_bounded(void **state) {
     struct rpc_call calls[2];
     struct rpc_call other;
     open_worker(&w, 60000);
-    w.held_bytes = SERVICE_WAIT_BYTES_MAX / 2;
+    w.held_bytes = DISPATCH_WAIT_BYTES_MAX / 2;
     for (unsigned round = 0; round < 3; round++) {
         for (size_t i = 0; i < 2; i++) {
             start_get(&w, &calls[i], stranger, FIXTURE_NOW_MS << 16);
@@ -154,14 +154,14 @@ static void test_waiting_bytes_are_bounded(void **state) {
         start_get(&w, &other, stranger, FIXTURE_NOW_MS << 16);
         assert_int_equal(other.failed_count, 1);
         assert_true(other.details.may_miss);
-        w.held_bytes = SERVICE_WAIT_BYTES_MAX / 2;
+        w.held_bytes = DISPATCH_WAIT_BYTES_MAX / 2;
         calls[0].end_cb(calls[0].end_ctx);
         calls[1].end_cb(calls[1].end_ctx);
     }
-    w.held_bytes = SERVICE_WAIT_BYTES_MAX + 1;
+    w.held_bytes = DISPATCH_WAIT_BYTES_MAX + 1;
     start_get(&w, &other, stranger, FIXTURE_NOW_MS << 16);
     assert_int_equal(other.failed_count, 1);
-    w.held_bytes = SERVICE_WAIT_BYTES_MAX;
+    w.held_bytes = DISPATCH_WAIT_BYTES_MAX;
     start_get(&w, &other, stranger, FIXTURE_NOW_MS << 16);
     assert_int_equal(other.failed_count, 0);
     other.end_cb(other.end_ctx);
@@ -182,10 +182,10 @@ static struct store_stamp latest_of(struct worker *w) {
     struct store_known_entry entries[16];
     struct store_known known;
     struct store_stamp stamp = STORE_STAMP_NONE;
-    const struct store *store = service_kv_lock(w->f.shared.kv);
+    const struct store *store = state_store_lock(w->f.shared.kv);
     assert_ok(store_known_copy(store, entries, 16, &known));
     memcpy(stamp.writer, store_writer(store), sizeof(stamp.writer));
-    service_kv_unlock(w->f.shared.kv, false);
+    state_store_unlock(w->f.shared.kv, false);
     for (size_t i = 0; i < known.count; i++) {
         if (memcmp(known.entries[i].writer, stamp.writer, sizeof(stamp.writer)) == 0) {
             stamp.hlc = known.entries[i].hlc;
@@ -215,11 +215,11 @@ static void test_durability_wait(void **state) {
     assert_int_equal(w.posted_count, 1);
     run_posted(&w);
     assert_int_equal(acknowledged.answered_count, 1);
-    start_put(&w, &late, SERVICE_ANSWER_MARGIN_MIN_MS + 1);
+    start_put(&w, &late, DISPATCH_ANSWER_MARGIN_MIN_MS + 1);
     run_until_over(&w, &late);
     expect_failed(&late, STATUS_DEADLINE_EXCEEDED);
     assert_true(late.details.has_stamp);
-    start_put(&w, &hasty, SERVICE_ANSWER_MARGIN_MIN_MS); /* No time to wait at all. */
+    start_put(&w, &hasty, DISPATCH_ANSWER_MARGIN_MIN_MS); /* No time to wait at all. */
     expect_failed(&hasty, STATUS_DEADLINE_EXCEEDED);
     assert_int_equal(w.f.durability_stats.failed_count, 1);
     close_worker(&w);
@@ -246,7 +246,7 @@ static void open_roaming(struct worker *w, uint64_t read_wait_ms) {
 
 static void start_roaming_put(struct worker *w, struct roaming_put *p, uint64_t timeout_ms,
                               Novakms__V1__Durability durability) {
-    service_kv_writer(w->f.shared.kv, p->known_writer);
+    state_store_writer(w->f.shared.kv, p->known_writer);
     novakms__v1__stamp__init(&p->seen);
     p->seen.hlc = OWN_HLC + 7;
     p->seen.writer = fixture_bytes(p->known_writer, STORE_WRITER_BYTES);
@@ -267,8 +267,8 @@ static void learn(struct worker *w) {
     struct store_known_entry entry = { .hlc = OWN_HLC };
     memcpy(entry.writer, stranger, sizeof(entry.writer));
     const struct store_known known = { &entry, 1, 0 };
-    assert_ok(store_join_known(service_kv_lock(w->f.shared.kv), &known, FIXTURE_NOW_MS));
-    service_kv_unlock(w->f.shared.kv, true);
+    assert_ok(store_join_known(state_store_lock(w->f.shared.kv), &known, FIXTURE_NOW_MS));
+    state_store_unlock(w->f.shared.kv, true);
 }
 
 static void learn_and_run(struct worker *w) {
@@ -278,9 +278,9 @@ static void learn_and_run(struct worker *w) {
 
 static bool holds_k(struct worker *w) {
     struct store_record record;
-    const struct store *store = service_kv_lock(w->f.shared.kv);
+    const struct store *store = state_store_lock(w->f.shared.kv);
     struct rc rc = store_get(store, 7, SPAN_LIT("k"), FIXTURE_NOW_MS, &record);
-    service_kv_unlock(w->f.shared.kv, false);
+    state_store_unlock(w->f.shared.kv, false);
     return rc.err == E_OK;
 }
 
@@ -377,7 +377,7 @@ static void test_failure_says_may_miss(void **state) {
     struct roaming_put p;
     open_roaming(&w, 0);
     fixture_set_members(&w.f, 1);
-    start_roaming_put(&w, &p, SERVICE_ANSWER_MARGIN_MIN_MS, ONE_PEER);
+    start_roaming_put(&w, &p, DISPATCH_ANSWER_MARGIN_MIN_MS, ONE_PEER);
     expect_failed(&p.call, STATUS_DEADLINE_EXCEEDED);
     assert_true(p.call.details.has_stamp);
     assert_true(p.call.details.may_miss);
@@ -415,7 +415,7 @@ static void test_waiting_put_is_not_made_while_handing_over(void **state) {
     open_roaming(&w, 60000);
     start_roaming_put(&w, &p, 120000, LOCAL);
     start_get(&w, &read, stranger, OWN_HLC);
-    service_readiness_hand_over(&w.f.readiness);
+    state_readiness_hand_over(&w.f.readiness);
     learn_and_run(&w);
     expect_failed(&p.call, STATUS_UNAVAILABLE);
     assert_false(p.call.is_executed);

@@ -18,8 +18,8 @@ static unsigned list_all(struct fixture *f, const char *prefix, uint32_t limit) 
         in.limit = limit;
         in.page_token = (ProtobufCBinaryData){ token_len, token };
         Novakms__V1__ListResponse out;
-        assert_int_equal(CALL(f, list, list_response, &in, &out), SERVICE_ANSWERED);
-        assert_true(out.n_entries <= (limit == 0 ? SERVICE_LIST_LIMIT_DEFAULT : limit));
+        assert_int_equal(CALL(f, kv_list, list_response, &in, &out), DISPATCH_ANSWERED);
+        assert_true(out.n_entries <= (limit == 0 ? DISPATCH_LIST_LIMIT_DEFAULT : limit));
         for (size_t i = 0; i < out.n_entries; i++) {
             char key[32] = "";
             assert_true(out.entries[i]->key.len < sizeof(key));
@@ -70,32 +70,32 @@ static void test_list_refusals(void **state) {
     Novakms__V1__ListRequest in = NOVAKMS__V1__LIST_REQUEST__INIT;
     Novakms__V1__ListResponse out;
     in.limit = 1001;
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     assert_string_equal(f.call.why.text, "limit: is 1001; it must be 1 to 1000, or 0 for 100");
     in.limit = 1;
     static uint8_t prefix[1025] = { 'p' };
     in.prefix = (ProtobufCBinaryData){ 1025, prefix };
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     in.prefix.len = 1024;
-    assert_int_equal(CALL(&f, list, list_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_list, list_response, &in, &out), DISPATCH_ANSWERED);
     in.prefix.len = 0;
-    assert_int_equal(CALL(&f, list, list_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_list, list_response, &in, &out), DISPATCH_ANSWERED);
     size_t len = out.next_page_token.len;
     assert_true(len > 0);
     uint8_t *token = test_dup(out.next_page_token.data, len);
     in.page_token = (ProtobufCBinaryData){ len, token };
-    assert_int_equal(CALL(&f, list, list_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_list, list_response, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.n_entries, 1);
     in.prefix = fixture_text("b");
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     in.prefix.len = 0;
     f.caller.app_id = 8;
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     f.caller.app_id = 7;
     token[len - 1] ^= 1;
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     in.page_token.len = 1;
-    assert_failed(&f, CALL(&f, list, list_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_list, list_response, &in, &out), INVALID_ARGUMENT);
     free(token);
     fixture_close(&f);
 }
@@ -116,12 +116,15 @@ static void test_batch_derive(void **state) {
     Novakms__V1__BatchDeriveRequest in = NOVAKMS__V1__BATCH_DERIVE_REQUEST__INIT;
     in.items = pointers;
     Novakms__V1__BatchDeriveResponse out;
-    assert_failed(&f, CALL(&f, batch_derive, batch_derive_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_batch_derive, batch_derive_response, &in, &out),
+                  INVALID_ARGUMENT);
     in.n_items = 257;
-    assert_failed(&f, CALL(&f, batch_derive, batch_derive_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_batch_derive, batch_derive_response, &in, &out),
+                  INVALID_ARGUMENT);
     assert_string_equal(f.call.why.text, "items: has 257 entries; it must have 1 to 256");
     in.n_items = 256;
-    assert_int_equal(CALL(&f, batch_derive, batch_derive_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_derive, batch_derive_response, &in, &out),
+                     DISPATCH_ANSWERED);
     assert_int_equal(out.n_items, 256);
     assert_int_equal(out.items[0]->status->code, STATUS_OK);
     assert_int_equal(out.items[0]->key.len, 32);
@@ -133,7 +136,8 @@ static void test_batch_derive(void **state) {
     for (size_t i = 0; i < 32; i++) {
         items[i].length = 1024;
     }
-    assert_int_equal(CALL(&f, batch_derive, batch_derive_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_derive, batch_derive_response, &in, &out),
+                     DISPATCH_ANSWERED);
     assert_int_equal(out.items[31]->key.len, 1024);
     assert_int_equal(out.items[63]->status->code, STATUS_OK);
     assert_int_equal(out.items[64]->status->code, STATUS_RESOURCE_EXHAUSTED);
@@ -158,7 +162,7 @@ static void test_batch_put_and_get(void **state) {
     in.entries = pointers;
     in.n_entries = 3;
     Novakms__V1__BatchPutResponse out;
-    assert_int_equal(CALL(&f, batch_put, batch_put_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_put, batch_put_response, &in, &out), DISPATCH_ANSWERED);
     assert_int_equal(out.n_items, 3);
     assert_int_equal(out.items[0]->status->code, STATUS_OK);
     assert_non_null(out.items[0]->stamp);
@@ -166,9 +170,9 @@ static void test_batch_put_and_get(void **state) {
     assert_null(out.items[1]->stamp);
     assert_true(out.items[2]->stamp->hlc > out.items[0]->stamp->hlc);
     in.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
-    assert_failed(&f, CALL(&f, batch_put, batch_put_response, &in, &out), FAILED_PRECONDITION);
+    assert_failed(&f, CALL(&f, kv_batch_put, batch_put_response, &in, &out), FAILED_PRECONDITION);
     in.n_entries = 0;
-    assert_failed(&f, CALL(&f, batch_put, batch_put_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_batch_put, batch_put_response, &in, &out), INVALID_ARGUMENT);
 
     ProtobufCBinaryData wanted[4] = { fixture_text("c"), fixture_text("b"), fixture_text(""),
                                       fixture_text("a") };
@@ -176,7 +180,7 @@ static void test_batch_put_and_get(void **state) {
     get_in.keys = wanted;
     get_in.n_keys = 4;
     Novakms__V1__BatchGetResponse got;
-    assert_int_equal(CALL(&f, batch_get, batch_get_response, &get_in, &got), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, kv_batch_get, batch_get_response, &get_in, &got), DISPATCH_ANSWERED);
     assert_int_equal(got.n_items, 4);
     assert_bytes_equal(got.items[0]->value, "c");
     assert_int_equal(got.items[1]->status->code, STATUS_NOT_FOUND);
@@ -188,10 +192,10 @@ static void test_batch_put_and_get(void **state) {
 /* Gets a batch into an answer of at most answer_bytes_max bytes, and checks that it fits. */
 static void get_bounded(struct fixture *f, const Novakms__V1__BatchGetRequest *in,
                         size_t answer_bytes_max, Novakms__V1__BatchGetResponse *out) {
-    struct service_call *call = fixture_call(f);
+    struct dispatch_call *call = fixture_call(f);
     call->answer_bytes_max = answer_bytes_max;
     novakms__v1__batch_get_response__init(out);
-    assert_int_equal(service_batch_get(&f->worker, call, in, out), SERVICE_ANSWERED);
+    assert_int_equal(kv_batch_get(&f->worker, call, in, out), DISPATCH_ANSWERED);
     assert_true(novakms__v1__batch_get_response__get_packed_size(out) <= answer_bytes_max);
 }
 
@@ -205,7 +209,7 @@ static void test_batch_get_is_bounded(void **state) {
     static const char *const names[] = { "a", "b", "c" };
     for (size_t i = 0; i < 3; i++) {
         const struct fixture_value arg = { names[i], value, sizes[i], 0 };
-        assert_int_equal(fixture_put(&f, &arg, NULL), SERVICE_ANSWERED);
+        assert_int_equal(fixture_put(&f, &arg, NULL), DISPATCH_ANSWERED);
     }
     ProtobufCBinaryData keys[] = { fixture_text("a"), fixture_text("b"), fixture_text("c") };
     Novakms__V1__BatchGetRequest in = NOVAKMS__V1__BATCH_GET_REQUEST__INIT;
@@ -227,18 +231,18 @@ static void test_largest_batch_get_is_bounded(void **state) {
     fixture_open(&f);
     static const uint8_t value[FIXTURE_VALUE_MAX] = { 1 };
     const struct fixture_value arg = { "a", value, FIXTURE_VALUE_MAX, 0 };
-    assert_int_equal(fixture_put(&f, &arg, NULL), SERVICE_ANSWERED);
-    ProtobufCBinaryData *keys = calloc(SERVICE_BATCH_COUNT_MAX, sizeof(*keys));
+    assert_int_equal(fixture_put(&f, &arg, NULL), DISPATCH_ANSWERED);
+    ProtobufCBinaryData *keys = calloc(DISPATCH_BATCH_COUNT_MAX, sizeof(*keys));
     assert_non_null(keys);
-    for (size_t i = 0; i < SERVICE_BATCH_COUNT_MAX; i++) {
+    for (size_t i = 0; i < DISPATCH_BATCH_COUNT_MAX; i++) {
         keys[i] = fixture_text("a");
     }
     Novakms__V1__BatchGetRequest in = NOVAKMS__V1__BATCH_GET_REQUEST__INIT;
     in.keys = keys;
-    in.n_keys = SERVICE_BATCH_COUNT_MAX;
+    in.n_keys = DISPATCH_BATCH_COUNT_MAX;
     Novakms__V1__BatchGetResponse out;
-    get_bounded(&f, &in, (size_t)SERVICE_BATCH_COUNT_MAX * 400, &out);
-    get_bounded(&f, &in, (size_t)SERVICE_BATCH_COUNT_MAX * 300, &out);
+    get_bounded(&f, &in, (size_t)DISPATCH_BATCH_COUNT_MAX * 400, &out);
+    get_bounded(&f, &in, (size_t)DISPATCH_BATCH_COUNT_MAX * 300, &out);
     free(keys);
     fixture_close(&f);
 }
@@ -253,15 +257,15 @@ static void test_no_memory(void **state) {
         arena_close(&f.arena);
         arena_init(&f.arena, bytes);
         Novakms__V1__GetResponse got;
-        enum service_outcome outcome = fixture_get(&f, "k", &got);
-        if (outcome != SERVICE_ANSWERED) {
+        enum dispatch_outcome outcome = fixture_get(&f, "k", &got);
+        if (outcome != DISPATCH_ANSWERED) {
             assert_failed(&f, outcome, UNAVAILABLE);
         }
         Novakms__V1__ListRequest in = NOVAKMS__V1__LIST_REQUEST__INIT;
         in.limit = 3;
         Novakms__V1__ListResponse out;
-        outcome = CALL(&f, list, list_response, &in, &out);
-        if (outcome != SERVICE_ANSWERED) {
+        outcome = CALL(&f, kv_list, list_response, &in, &out);
+        if (outcome != DISPATCH_ANSWERED) {
             assert_failed(&f, outcome, UNAVAILABLE);
         }
     }

@@ -23,7 +23,7 @@ struct question {
 };
 
 struct answer {
-    enum service_outcome outcome;
+    enum dispatch_outcome outcome;
     bool may_miss;
     uint64_t hlc; /* Of a write. */
 };
@@ -32,7 +32,7 @@ static uint64_t hlc_of(const Novakms__V1__Stamp *stamp) {
     return stamp == NULL ? 0 : stamp->hlc;
 }
 
-static struct service_call *call_of(struct fixture *f, const struct question *q) {
+static struct dispatch_call *call_of(struct fixture *f, const struct question *q) {
     fixture_call(f)->may_miss = q->is_over;
     return &f->call;
 }
@@ -44,7 +44,7 @@ static struct answer ask_put(struct fixture *f, struct question *q) {
     in.value = fixture_text("new");
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_put(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_put(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss, hlc_of(out.stamp) };
 }
 
@@ -54,7 +54,7 @@ static struct answer ask_delete(struct fixture *f, struct question *q) {
     in.key = fixture_text("k");
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_delete(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_delete(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss, hlc_of(out.stamp) };
 }
 
@@ -68,7 +68,7 @@ static struct answer ask_batch_put(struct fixture *f, struct question *q) {
     in.n_entries = 1;
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_batch_put(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_batch_put(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss,
                             out.n_items == 0 ? 0 : hlc_of(out.items[0]->stamp) };
 }
@@ -79,7 +79,7 @@ static struct answer ask_get(struct fixture *f, struct question *q) {
     in.key = fixture_text("k");
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_get(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_get(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss, 0 };
 }
 
@@ -88,7 +88,7 @@ static struct answer ask_list(struct fixture *f, struct question *q) {
     Novakms__V1__ListResponse out = NOVAKMS__V1__LIST_RESPONSE__INIT;
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_list(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_list(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss, 0 };
 }
 
@@ -100,7 +100,7 @@ static struct answer ask_batch_get(struct fixture *f, struct question *q) {
     in.n_keys = 1;
     in.seen = &q->seen;
     in.wrote = &q->wrote;
-    enum service_outcome outcome = service_batch_get(&f->worker, call_of(f, q), &in, &out);
+    enum dispatch_outcome outcome = kv_batch_get(&f->worker, call_of(f, q), &in, &out);
     return (struct answer){ outcome, out.may_miss, 0 };
 }
 
@@ -116,16 +116,16 @@ static void learn(struct fixture *f, const uint8_t *writer, uint64_t hlc) {
     struct store_known_entry entry = { .hlc = hlc };
     memcpy(entry.writer, writer, sizeof(entry.writer));
     const struct store_known known = { &entry, 1, 0 };
-    assert_ok(store_join_known(service_kv_lock(f->shared.kv), &known, FIXTURE_NOW_MS));
-    service_kv_unlock(f->shared.kv, true);
+    assert_ok(store_join_known(state_store_lock(f->shared.kv), &known, FIXTURE_NOW_MS));
+    state_store_unlock(f->shared.kv, true);
 }
 
 /* Key "k" as the store has it. */
 static struct store_stamp held(struct fixture *f) {
     struct store_record record = { 0 };
-    const struct store *store = service_kv_lock(f->shared.kv);
+    const struct store *store = state_store_lock(f->shared.kv);
     struct rc rc = store_get(store, f->caller.app_id, SPAN_LIT("k"), FIXTURE_NOW_MS, &record);
-    service_kv_unlock(f->shared.kv, false);
+    state_store_unlock(f->shared.kv, false);
     assert_true(rc.err == E_OK || rc.err == E_NOT_FOUND);
     return record.stamp;
 }
@@ -167,7 +167,7 @@ static void check_wait(const struct known_row *row, enum method method) {
     struct question q = { method, stamp_of(seen_writer, row->seen_hlc),
                           stamp_of(own_writer, row->wrote_hlc), false };
     struct answer got = ask(&f, &q);
-    assert_int_equal(got.outcome, row->waits ? SERVICE_WAITS : SERVICE_ANSWERED);
+    assert_int_equal(got.outcome, row->waits ? DISPATCH_WAITS : DISPATCH_ANSWERED);
     assert_false(got.may_miss);
     if (row->waits) {
         assert_int_equal(f.call.is_write, method <= BATCH_PUT);
@@ -178,7 +178,7 @@ static void check_wait(const struct known_row *row, enum method method) {
         assert_int_equal(store_stamp_compare(&now, &before), 0);
         q.is_over = true;
         got = ask(&f, &q);
-        assert_int_equal(got.outcome, SERVICE_ANSWERED);
+        assert_int_equal(got.outcome, DISPATCH_ANSWERED);
         assert_true(got.may_miss);
     }
     if (method <= BATCH_PUT) {
@@ -268,8 +268,8 @@ static void test_no_room_after_a_stamp(void **state) {
     memcpy(entries[0].writer, seen_writer, STORE_WRITER_BYTES);
     memcpy(entries[1].writer, own_writer, STORE_WRITER_BYTES);
     const struct store_known known = { entries, 2, 0 };
-    assert_ok(store_join_known(service_kv_lock(f.shared.kv), &known, FIXTURE_NOW_MS));
-    service_kv_unlock(f.shared.kv, false);
+    assert_ok(store_join_known(state_store_lock(f.shared.kv), &known, FIXTURE_NOW_MS));
+    state_store_unlock(f.shared.kv, false);
     struct question q = { PUT, stamp_of(seen_writer, last), stamp_of(own_writer, 0), false };
     assert_failed(&f, ask(&f, &q).outcome, INVALID_ARGUMENT);
     assert_memory_equal(f.call.why.text, "seen: ", 6);
@@ -288,18 +288,18 @@ static void test_checks_come_before_the_wait(void **state) {
     Novakms__V1__PutRequest put = NOVAKMS__V1__PUT_REQUEST__INIT;
     Novakms__V1__PutResponse put_out;
     put.wrote = &wrote;
-    assert_failed(&f, CALL(&f, put, put_response, &put, &put_out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &put, &put_out), INVALID_ARGUMENT);
     put.key = fixture_text("k");
     put.durability = NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER;
-    assert_failed(&f, CALL(&f, put, put_response, &put, &put_out), FAILED_PRECONDITION);
+    assert_failed(&f, CALL(&f, kv_put, put_response, &put, &put_out), FAILED_PRECONDITION);
     Novakms__V1__DeleteRequest delete = NOVAKMS__V1__DELETE_REQUEST__INIT;
     Novakms__V1__DeleteResponse delete_out;
     delete.wrote = &wrote;
-    assert_failed(&f, CALL(&f, delete, delete_response, &delete, &delete_out), INVALID_ARGUMENT);
+    assert_failed(&f, CALL(&f, kv_delete, delete_response, &delete, &delete_out), INVALID_ARGUMENT);
     Novakms__V1__BatchPutRequest batch = NOVAKMS__V1__BATCH_PUT_REQUEST__INIT;
     Novakms__V1__BatchPutResponse batch_out;
     batch.wrote = &wrote;
-    assert_failed(&f, CALL(&f, batch_put, batch_put_response, &batch, &batch_out),
+    assert_failed(&f, CALL(&f, kv_batch_put, batch_put_response, &batch, &batch_out),
                   INVALID_ARGUMENT);
     fixture_close(&f);
 }
@@ -310,12 +310,12 @@ static void test_own_writes_are_known(void **state) {
     fixture_open(&f);
     struct store_stamp stamp = STORE_STAMP_NONE;
     const struct fixture_value arg = { "k", "v", 1, 0 };
-    assert_int_equal(fixture_put(&f, &arg, &stamp), SERVICE_ANSWERED);
+    assert_int_equal(fixture_put(&f, &arg, &stamp), DISPATCH_ANSWERED);
     for (int method = 0; method < METHOD_COUNT; method++) {
         struct question q = { (enum method)method, stamp_of(stamp.writer, stamp.hlc),
                               stamp_of(stamp.writer, stamp.hlc), false };
         const struct answer got = ask(&f, &q);
-        assert_int_equal(got.outcome, SERVICE_ANSWERED);
+        assert_int_equal(got.outcome, DISPATCH_ANSWERED);
         assert_false(got.may_miss);
     }
     fixture_close(&f);

@@ -100,7 +100,7 @@ static void close_node(struct fixture *f) {
 static void lose_data(struct fixture *f, const uint8_t hold[static REPLICA_HOLD_BYTES]) {
     replica_set_hold(f->replica, f->master.hash, hold);
     assert_ok(
-        service_history_renew(&(struct service_own){ &f->shared, f->master.hash, FIXTURE_NOW_MS }));
+        state_history_renew(&(struct state_own){ &f->shared, f->master.hash, FIXTURE_NOW_MS }));
     assert_true(replica_end_hold(f->replica, &by_owner));
 }
 
@@ -108,18 +108,18 @@ static const uint8_t recovery[REPLICA_HOLD_BYTES] = "a recovery's id";
 
 /* Copies the key's record to another node. */
 static void replicate(struct fixture *from, struct fixture *to) {
-    const struct service_kv_query query = { .app_id = record_internal_id(from->caller.app_id),
-                                            .key = SPAN_LIT("kwallet"),
-                                            .now_unix_ms = FIXTURE_NOW_MS,
-                                            .ciphertext_bytes_max = SIZE_MAX };
-    struct service_kv_value value = { 0 };
+    const struct state_store_query query = { .app_id = record_internal_id(from->caller.app_id),
+                                             .key = SPAN_LIT("kwallet"),
+                                             .now_unix_ms = FIXTURE_NOW_MS,
+                                             .ciphertext_bytes_max = SIZE_MAX };
+    struct state_store_value value = { 0 };
     struct store_written written;
-    assert_ok(service_kv_get(from->shared.kv, &query, &from->arena, &value));
+    assert_ok(state_store_get(from->shared.kv, &query, &from->arena, &value));
     const struct store_write write = { .app_id = query.app_id,
                                        .key = query.key,
                                        .ciphertext = { value.ciphertext, value.ciphertext_len },
                                        .now_unix_ms = FIXTURE_NOW_MS };
-    assert_ok(service_kv_put(to->shared.kv, &write, &written));
+    assert_ok(state_store_put(to->shared.kv, &write, &written));
 }
 
 /* ---- Calls. Each returns the status code. ---- */
@@ -136,9 +136,9 @@ static struct blob blob_of(ProtobufCBinaryData data) {
     return blob;
 }
 
-static enum status_code code_of(const struct fixture *f, enum service_outcome outcome) {
-    assert_int_not_equal(outcome, SERVICE_WAITS);
-    return outcome == SERVICE_ANSWERED ? STATUS_OK : f->call.why.code;
+static enum status_code code_of(const struct fixture *f, enum dispatch_outcome outcome) {
+    assert_int_not_equal(outcome, DISPATCH_WAITS);
+    return outcome == DISPATCH_ANSWERED ? STATUS_OK : f->call.why.code;
 }
 
 #define EXPECT(code, want) assert_int_equal(code, STATUS_##want)
@@ -158,7 +158,7 @@ static enum status_code create(struct fixture *f, Novakms__V1__KeyType type, uin
     if (expected != NULL) {
         in.expected_public_key = fixture_bytes(expected->bytes, expected->len);
     }
-    return code_of(f, CALL(f, create_key, create_key_response, &in, &out));
+    return code_of(f, CALL(f, named_keys_create_key, create_key_response, &in, &out));
 }
 
 static enum status_code rotate(struct fixture *f, uint32_t generation) {
@@ -171,7 +171,7 @@ static enum status_code rotate(struct fixture *f, uint32_t generation) {
             NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
         in.generation = generation;
     }
-    return code_of(f, CALL(f, rotate_key, rotate_key_response, &in, &out));
+    return code_of(f, CALL(f, named_keys_rotate_key, rotate_key_response, &in, &out));
 }
 
 static uint32_t generation_of_key(struct fixture *f) {
@@ -179,7 +179,7 @@ static uint32_t generation_of_key(struct fixture *f) {
     Novakms__V1__DescribeKeyResponse out;
     novakms__v1__describe_key_request__init(&in);
     in.name = name;
-    EXPECT(code_of(f, CALL(f, describe_key, describe_key_response, &in, &out)), OK);
+    EXPECT(code_of(f, CALL(f, named_keys_describe_key, describe_key_response, &in, &out)), OK);
     return out.key->generation;
 }
 
@@ -189,7 +189,7 @@ static enum status_code get_public_key(struct fixture *f, uint32_t version,
     novakms__v1__get_public_key_request__init(&in);
     in.name = name;
     in.version = version;
-    return code_of(f, CALL(f, get_public_key, get_public_key_response, &in, out));
+    return code_of(f, CALL(f, named_keys_get_public_key, get_public_key_response, &in, out));
 }
 
 static struct blob public_key(struct fixture *f, uint32_t version) {
@@ -204,7 +204,7 @@ static struct blob encrypt_text(struct fixture *f) {
     novakms__v1__encrypt_request__init(&in);
     in.name = name;
     in.plaintext = fixture_text("plain");
-    EXPECT(code_of(f, CALL(f, encrypt, encrypt_response, &in, &out)), OK);
+    EXPECT(code_of(f, CALL(f, named_keys_encrypt, encrypt_response, &in, &out)), OK);
     return blob_of(out.ciphertext);
 }
 
@@ -216,7 +216,8 @@ static enum status_code decrypt_text(struct fixture *f, const struct blob *ciphe
     in.name = name;
     in.ciphertext = fixture_bytes(ciphertext->bytes, ciphertext->len);
     in.version = version;
-    const enum status_code code = code_of(f, CALL(f, decrypt, decrypt_response, &in, &out));
+    const enum status_code code =
+        code_of(f, CALL(f, named_keys_decrypt, decrypt_response, &in, &out));
     if (code == STATUS_OK) {
         assert_bytes_equal(out.plaintext, "plain");
     }
@@ -229,7 +230,7 @@ static enum status_code rewrap(struct fixture *f, const struct blob *ciphertext)
     novakms__v1__rewrap_request__init(&in);
     in.name = name;
     in.ciphertext = fixture_bytes(ciphertext->bytes, ciphertext->len);
-    return code_of(f, CALL(f, rewrap, rewrap_response, &in, &out));
+    return code_of(f, CALL(f, named_keys_rewrap, rewrap_response, &in, &out));
 }
 
 static void assert_hex(ProtobufCBinaryData data, const json_t *row, const char *field) {
@@ -255,7 +256,7 @@ static void check_derive(const json_t *row) {
     if (span_equal(vectors_text(row, "kdf"), SPAN_LIT("nova-v2"))) {
         in.kdf = NOVAKMS__V1__KDF__KDF_NOVA_V2;
     }
-    EXPECT(code_of(&one, CALL(&one, derive, derive_response, &in, &out)), OK);
+    EXPECT(code_of(&one, CALL(&one, kv_derive, derive_response, &in, &out)), OK);
     assert_hex(out.key, row, "key");
     assert_true(out.generation == in.generation && out.newest_generation == 2);
 
@@ -264,12 +265,12 @@ static void check_derive(const json_t *row) {
     Novakms__V1__BatchDeriveResponse keys;
     batch.items = items;
     batch.n_items = 1;
-    EXPECT(code_of(&one, CALL(&one, batch_derive, batch_derive_response, &batch, &keys)), OK);
+    EXPECT(code_of(&one, CALL(&one, kv_batch_derive, batch_derive_response, &batch, &keys)), OK);
     assert_hex(keys.items[0]->key, row, "key");
     assert_true(keys.items[0]->generation == in.generation && keys.newest_generation == 2);
 
     in.path = fixture_text("data_key");
-    assert_failed(&one, CALL(&one, derive, derive_response, &in, &out), INVALID_ARGUMENT);
+    assert_failed(&one, CALL(&one, kv_derive, derive_response, &in, &out), INVALID_ARGUMENT);
 }
 
 static void test_derived_keys_match_the_vectors(void **state) {
@@ -297,26 +298,27 @@ static void test_a_generation_that_is_not_in_use(void **state) {
     static const uint32_t unused[] = { 1, 3, GENERATION_MAX };
     for (size_t i = 0; i < sizeof(unused) / sizeof(unused[0]); i++) {
         in.generation = unused[i];
-        assert_failed(f, CALL(f, derive, derive_response, &in, &out), UNAVAILABLE);
+        assert_failed(f, CALL(f, kv_derive, derive_response, &in, &out), UNAVAILABLE);
         assert_non_null(strstr(f->call.why.text, "its newest is 2"));
-        assert_failed(f, CALL(f, batch_derive, batch_derive_response, &batch, &keys), UNAVAILABLE);
+        assert_failed(f, CALL(f, kv_batch_derive, batch_derive_response, &batch, &keys),
+                      UNAVAILABLE);
         EXPECT(create(f, XAES, in.generation, NULL), UNAVAILABLE);
     }
     in.generation = GENERATION_MAX + 1;
-    assert_failed(f, CALL(f, derive, derive_response, &in, &out), INVALID_ARGUMENT);
-    EXPECT(code_of(f, CALL(f, batch_derive, batch_derive_response, &batch, &keys)), OK);
+    assert_failed(f, CALL(f, kv_derive, derive_response, &in, &out), INVALID_ARGUMENT);
+    EXPECT(code_of(f, CALL(f, kv_batch_derive, batch_derive_response, &batch, &keys)), OK);
     assert_true(keys.items[0]->key.len == 32 && keys.items[1]->key.len == 0);
     EXPECT(keys.items[1]->status->code, INVALID_ARGUMENT);
     EXPECT(create(f, XAES, in.generation, NULL), INVALID_ARGUMENT);
     in.generation = 2;
     f->caller.app_id = 0; /* The statement signer's app. */
-    assert_failed(f, CALL(f, derive, derive_response, &in, &out), PERMISSION_DENIED);
+    assert_failed(f, CALL(f, kv_derive, derive_response, &in, &out), PERMISSION_DENIED);
 
     uint8_t other[KEYS_HASH_BYTES]; /* Another root has none of these generations. */
     keys_ring_add(f->shared.keys, (const uint8_t[KDF_MASTER_BYTES]){ 9 }, other);
     keys_apps_use(f->worker.keys, other);
     f->caller.app_id = 7;
-    assert_failed(f, CALL(f, derive, derive_response, &in, &out), UNAVAILABLE);
+    assert_failed(f, CALL(f, kv_derive, derive_response, &in, &out), UNAVAILABLE);
     close_node(f);
 }
 

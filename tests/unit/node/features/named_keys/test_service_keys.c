@@ -57,7 +57,7 @@ static char name[] = "k";
 
 /* Stores a record as if it had come from another node. */
 static void put_record(struct fixture *f, const uint8_t *bytes) {
-    uint8_t ciphertext[SERVICE_SEAL_BYTES + sizeof(stored)] = { 0 };
+    uint8_t ciphertext[STATE_SEAL_BYTES + sizeof(stored)] = { 0 };
     const struct store_write write = { .app_id = record_internal_id(f->caller.app_id),
                                        .key = SPAN_LIT("kk"),
                                        .ciphertext = { ciphertext, sizeof(ciphertext) },
@@ -65,18 +65,18 @@ static void put_record(struct fixture *f, const uint8_t *bytes) {
     const struct keys_app *keys = NULL;
     struct store_written written;
     assert_ok(keys_apps_get(f->worker.keys, write.app_id, &keys));
-    assert_ok(service_seal_encrypt(&(struct service_seal){ &keys->seal, write.app_id, write.key },
-                                   (struct span){ bytes, sizeof(stored) }, ciphertext));
-    assert_ok(service_kv_put(f->shared.kv, &write, &written));
+    assert_ok(state_seal_encrypt(&(struct state_seal){ &keys->seal, write.app_id, write.key },
+                                 (struct span){ bytes, sizeof(stored) }, ciphertext));
+    assert_ok(state_store_put(f->shared.kv, &write, &written));
 }
 
-static enum service_outcome get_public_key(struct fixture *f, uint32_t version,
-                                           Novakms__V1__GetPublicKeyResponse *out) {
+static enum dispatch_outcome get_public_key(struct fixture *f, uint32_t version,
+                                            Novakms__V1__GetPublicKeyResponse *out) {
     Novakms__V1__GetPublicKeyRequest in;
     novakms__v1__get_public_key_request__init(&in);
     in.name = name;
     in.version = version;
-    return CALL(f, get_public_key, get_public_key_response, &in, out);
+    return CALL(f, named_keys_get_public_key, get_public_key_response, &in, out);
 }
 
 static void open_with_keys(struct fixture *f) {
@@ -87,8 +87,8 @@ static void open_with_keys(struct fixture *f) {
 }
 
 static void close_with_keys(struct fixture *f) {
-    store_check(service_kv_lock(f->shared.kv));
-    service_kv_unlock(f->shared.kv, false);
+    store_check(state_store_lock(f->shared.kv));
+    state_store_unlock(f->shared.kv, false);
     keys_named_close(&f->worker.named);
     fixture_close(f);
 }
@@ -100,7 +100,7 @@ static void test_records_of_a_later_release_give_no_other_key(void **state) {
     uint8_t bytes[sizeof(stored)];
     open_with_keys(&f);
     put_record(&f, stored);
-    assert_int_equal(get_public_key(&f, 3, &out), SERVICE_ANSWERED);
+    assert_int_equal(get_public_key(&f, 3, &out), DISPATCH_ANSWERED);
     assert_failed(&f, get_public_key(&f, 4, &out), UNAVAILABLE);
     assert_non_null(strstr(f.call.why.text, "generation 9"));
     memcpy(bytes, stored, sizeof(bytes));
@@ -123,9 +123,11 @@ static void test_the_last_version(void **state) {
     put_record(&f, bytes);
     novakms__v1__rotate_key_request__init(&in);
     in.name = name;
-    assert_int_equal(CALL(&f, rotate_key, rotate_key_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, named_keys_rotate_key, rotate_key_response, &in, &out),
+                     DISPATCH_ANSWERED);
     assert_int_equal(out.key->newest_version, KEY_RECORD_VERSION_MAX);
-    assert_failed(&f, CALL(&f, rotate_key, rotate_key_response, &in, &out), FAILED_PRECONDITION);
+    assert_failed(&f, CALL(&f, named_keys_rotate_key, rotate_key_response, &in, &out),
+                  FAILED_PRECONDITION);
     close_with_keys(&f);
 }
 
@@ -135,20 +137,21 @@ static void test_an_old_enable_does_not_undo_a_later_disable(void **state) {
     Novakms__V1__KeyInfo *key = NULL;
     Novakms__V1__DisableKeyRequest in;
     Novakms__V1__DisableKeyResponse out;
-    const struct service_key_switch enable = { name, 1, true, 8 };
+    const struct named_keys_key_switch enable = { name, 1, true, 8 };
     open_with_keys(&f);
     put_record(&f, stored);
     for (int i = 0; i < 2; i++) { /* A retry succeeds. */
-        assert_int_equal(service_switch_key(&f.worker, fixture_call(&f), &enable, &key),
-                         SERVICE_ANSWERED);
+        assert_int_equal(named_keys_switch_key(&f.worker, fixture_call(&f), &enable, &key),
+                         DISPATCH_ANSWERED);
         assert_int_equal(key->lowest_enabled_version, 1);
     }
     novakms__v1__disable_key_request__init(&in);
     in.name = name;
     in.version = 1;
-    assert_int_equal(CALL(&f, disable_key, disable_key_response, &in, &out), SERVICE_ANSWERED);
+    assert_int_equal(CALL(&f, named_keys_disable_key, disable_key_response, &in, &out),
+                     DISPATCH_ANSWERED);
     assert_int_equal(out.key->changed_unix_ms, FIXTURE_NOW_MS + 1); /* The clock stands still. */
-    assert_failed(&f, service_switch_key(&f.worker, fixture_call(&f), &enable, &key),
+    assert_failed(&f, named_keys_switch_key(&f.worker, fixture_call(&f), &enable, &key),
                   FAILED_PRECONDITION);
     close_with_keys(&f);
 }
@@ -156,27 +159,27 @@ static void test_an_old_enable_does_not_undo_a_later_disable(void **state) {
 /* ---- The lease ---- */
 
 static void answer_pulls(struct fixture *f) {
-    fixture_answer_pulls(f, service_kv_lock(f->shared.kv));
-    service_kv_unlock(f->shared.kv, true);
+    fixture_answer_pulls(f, state_store_lock(f->shared.kv));
+    state_store_unlock(f->shared.kv, true);
 }
 
 static void test_a_lease_counts_from_the_request_of_its_proof(void **state) {
     (void)state;
     struct fixture f;
     const uint64_t asked_ms = 50000;
-    const uint64_t renewed_ms = asked_ms + SERVICE_LEASE_RENEW_MS;
+    const uint64_t renewed_ms = asked_ms + DISPATCH_LEASE_RENEW_MS;
     fixture_open(&f);
     fixture_set_members(&f, 2);
-    assert_false(service_lease_holds(&f.worker, asked_ms));
-    const struct service_proof proof = service_lease_ask(&f.worker, asked_ms);
-    assert_false(service_lease_extend(&f.worker, &proof));
+    assert_false(dispatch_lease_holds(&f.worker, asked_ms));
+    const struct dispatch_proof proof = dispatch_lease_ask(&f.worker, asked_ms);
+    assert_false(dispatch_lease_extend(&f.worker, &proof));
     answer_pulls(&f);
-    assert_true(service_lease_extend(&f.worker, &proof));
-    assert_true(service_lease_holds(&f.worker, renewed_ms)); /* This asks for the next proof. */
+    assert_true(dispatch_lease_extend(&f.worker, &proof));
+    assert_true(dispatch_lease_holds(&f.worker, renewed_ms)); /* This asks for the next proof. */
     answer_pulls(&f);
-    assert_true(service_lease_holds(&f.worker, renewed_ms + SERVICE_LEASE_MS - 1));
+    assert_true(dispatch_lease_holds(&f.worker, renewed_ms + DISPATCH_LEASE_MS - 1));
     /* No member responds any more. */
-    assert_false(service_lease_holds(&f.worker, renewed_ms + SERVICE_LEASE_MS));
+    assert_false(dispatch_lease_holds(&f.worker, renewed_ms + DISPATCH_LEASE_MS));
     fixture_close(&f);
 }
 
@@ -184,12 +187,12 @@ static void test_a_lease_ends_with_its_store(void **state) {
     (void)state;
     struct fixture f;
     fixture_open(&f);
-    const struct service_proof proof = service_lease_ask(&f.worker, 1);
-    assert_true(service_lease_extend(&f.worker, &proof));
-    assert_true(service_lease_holds(&f.worker, 2));
-    store_reset(service_kv_lock(f.shared.kv), stranger);
-    service_kv_unlock(f.shared.kv, false);
-    assert_false(service_lease_holds(&f.worker, 2));
+    const struct dispatch_proof proof = dispatch_lease_ask(&f.worker, 1);
+    assert_true(dispatch_lease_extend(&f.worker, &proof));
+    assert_true(dispatch_lease_holds(&f.worker, 2));
+    store_reset(state_store_lock(f.shared.kv), stranger);
+    state_store_unlock(f.shared.kv, false);
+    assert_false(dispatch_lease_holds(&f.worker, 2));
     fixture_close(&f);
 }
 
@@ -197,14 +200,14 @@ static void test_a_lease_ends_with_its_store(void **state) {
 
 static struct {
     uv_loop_t loop;
-    struct service_turns turns;
+    struct dispatch_turns turns;
     uint64_t now_us;
     char order[32]; /* The apps of the calls that have run. */
 } rig;
 
 struct slow_call {
     struct rpc_call call;
-    struct service_turn turn;
+    struct dispatch_turn turn;
     char app;
 };
 
@@ -215,16 +218,16 @@ static uint64_t now_us_cb(void) {
 /* Takes half a slice. */
 static void work_cb(void *ctx) {
     const struct slow_call *slow = ctx;
-    assert_true(service_turns_begin(&rig.turns));
-    rig.now_us += SERVICE_SLICE_US / 2;
+    assert_true(dispatch_turns_begin(&rig.turns));
+    rig.now_us += DISPATCH_SLICE_US / 2;
     rig.order[strlen(rig.order)] = slow->app;
-    service_turns_end(&rig.turns);
+    dispatch_turns_end(&rig.turns);
 }
 
 static RC add(struct slow_call *slow, char app, size_t held_bytes) {
     *slow = (struct slow_call){ .call.held_bytes = held_bytes, .app = app };
-    slow->turn = (struct service_turn){ .call = &slow->call, .resume = work_cb, .ctx = slow };
-    return service_turns_add(&rig.turns, (uint64_t)app, &slow->turn);
+    slow->turn = (struct dispatch_turn){ .call = &slow->call, .resume = work_cb, .ctx = slow };
+    return dispatch_turns_add(&rig.turns, (uint64_t)app, &slow->turn);
 }
 
 static void expect_after_one_iteration(const char *order) {
@@ -236,12 +239,12 @@ static void open_rig(void) {
     memset(&rig, 0, sizeof(rig));
     rig.now_us = 1;
     assert_int_equal(uv_loop_init(&rig.loop), 0);
-    service_turns_init(&rig.turns, &rig.loop, now_us_cb);
+    dispatch_turns_init(&rig.turns, &rig.loop, now_us_cb);
 }
 
 static void close_rig(void) {
     assert_false(uv_loop_alive(&rig.loop));
-    service_turns_stop(&rig.turns);
+    dispatch_turns_stop(&rig.turns);
     (void)uv_run(&rig.loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&rig.loop), 0);
 }
@@ -253,7 +256,7 @@ static void test_apps_take_turns_in_slices(void **state) {
     calls[0].app = 'a';
     work_cb(&calls[0]);
     work_cb(&calls[0]);
-    assert_false(service_turns_begin(&rig.turns));
+    assert_false(dispatch_turns_begin(&rig.turns));
     for (size_t i = 0; i < 7; i++) {
         assert_ok(add(&calls[i], 'a', 1));
     }
@@ -273,12 +276,12 @@ static void test_apps_take_turns_in_slices(void **state) {
 static void test_queues_are_bounded_and_never_shut_out_an_app(void **state) {
     (void)state;
     static struct slow_call calls[6];
-    const size_t most = SERVICE_TURNS_APP_BYTES_MAX;
+    const size_t most = DISPATCH_TURNS_APP_BYTES_MAX;
     open_rig();
     assert_ok(add(&calls[0], 'a', most - 1));
     assert_err(add(&calls[1], 'a', 2), QUOTA);
     assert_ok(add(&calls[1], 'a', 1));
-    assert_ok(add(&calls[2], 'b', SERVICE_TURNS_BYTES_MAX - most));
+    assert_ok(add(&calls[2], 'b', DISPATCH_TURNS_BYTES_MAX - most));
     assert_ok(add(&calls[3], 'c', 1));
     assert_err(add(&calls[4], 'c', 1), QUOTA);
     expect_after_one_iteration("ab");
@@ -319,7 +322,7 @@ static void test_cached_keys_go_with_the_master_secret(void **state) {
     open_worker(&w, 1000);
     create_and_read(&w, &before);
     keys_ring_add(w.f.shared.keys, (const uint8_t[KDF_MASTER_BYTES]){ 9 }, hash);
-    service_kms_use_secret(w.kms, hash);
+    dispatch_runner_use_secret(w.kms, hash);
     keys_apps_use(w.f.worker.keys, hash);
     create_and_read(&w, &after);
     assert_memory_not_equal(before.value, after.value, 32);

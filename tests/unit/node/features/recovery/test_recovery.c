@@ -129,8 +129,8 @@ static bool passes(struct desk *d, const struct method_row *row, const void *in,
     env.features[0] = (struct feature_slot){ &feature_recovery, d->recovery };
     env.status = d->status;
     env.shared = d->f.shared;
-    env.shared.chain_id = service_status_cfg(d->status)->chain_id;
-    env.shared.kms_registry = service_status_cfg(d->status)->kms_registry;
+    env.shared.chain_id = state_status_cfg(d->status)->chain_id;
+    env.shared.kms_registry = state_status_cfg(d->status)->kms_registry;
     struct method_call m = { .env = &env, .row = row, .arena = &d->f.arena, .now_ms = 1000 };
     const bool is_allowed = method_guard(&m, in);
     *why = m.why;
@@ -152,23 +152,23 @@ static void test_resume_in_service(void **state) {
     assert_ok(eth_wallet_of_key(&key, &owner));
     assert_ok(eth_sign_message(&key, span_str(resume_text(&resume, text)), &signature));
     secret_close(&key);
-    struct service_owner_read read = { .signer.wallet = owner, .until_ms = 1 };
-    service_owner_set(d.f.shared.owner, &read);
+    struct state_owner_read read = { .signer.wallet = owner, .until_ms = 1 };
+    state_owner_set(d.f.shared.owner, &read);
     replica_set_hold(d.f.replica, d.f.master.hash, resume.hold);
     const struct span hold = { resume.hold, sizeof(resume.hold) };
     const Novakms__V1__ResumeRequest in = {
-        .hold_id = service_bytes(hold), .signature = { sizeof(signature.bytes), signature.bytes }
+        .hold_id = dispatch_bytes(hold), .signature = { sizeof(signature.bytes), signature.bytes }
     };
     /* He may be the owner no more, on a chain that cannot be read. */
-    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, "no");
+    (void)state_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, "no");
     assert_false(passes(&d, &method_RecoveryService_Resume, &in, &why));
     assert_string_equal(why.text, "this node is not in service; try another node");
-    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, NULL);
+    (void)state_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, NULL);
     assert_false(passes(&d, &method_RecoveryService_Resume, &in, &why));
     assert_int_equal(why.code, STATUS_UNAVAILABLE);
     assert_non_null(strstr(why.text, "has not been able to read KMSRegistry's owner lately"));
     read.until_ms = UINT64_MAX;
-    service_owner_set(d.f.shared.owner, &read);
+    state_owner_set(d.f.shared.owner, &read);
     assert_true(passes(&d, &method_RecoveryService_Resume, &in, &why));
     assert_true(recovery_resume(d.recovery, hold, &why));
     desk_close(&d);
@@ -196,7 +196,7 @@ static RC contract_cb(struct registry *registry, const struct registry_signed *w
 }
 
 /* Each call has a new registry service, as if its cached results had expired. */
-static RC check_taker(const struct desk *d, struct service_owner_read owner, const char *text,
+static RC check_taker(const struct desk *d, struct state_owner_read owner, const char *text,
                       const char *signature, enum err verdict) {
     static const struct registry_ops ops = { .read = read_cb,
                                              .close = close_cb,
@@ -212,12 +212,12 @@ static RC check_taker(const struct desk *d, struct service_owner_read owner, con
     const uint64_t deadline_at_ms = clock_mono_ms() + 60000;
     contract_verdict = verdict;
     assert_ok(registry_service_init(&owner.registry, &source, &cfg));
-    service_owner_set(d->f.shared.owner, &owner);
+    state_owner_set(d->f.shared.owner, &owner);
     struct rc rc;
     do {
         assert_true(clock_mono_ms() < deadline_at_ms);
         (void)sched_yield();
-        rc = service_owner_check_taker(&d->f.shared, span_str(text), span_str(signature), &why);
+        rc = state_owner_check_taker(&d->f.shared, span_str(text), span_str(signature), &why);
     } while (rc.err == E_UNAVAILABLE && strstr(why.text, "being checked") != NULL);
     registry_service_close(&owner.registry);
     return rc;
@@ -226,8 +226,8 @@ static RC check_taker(const struct desk *d, struct service_owner_read owner, con
 static void test_backups_without_the_chain(void **state) {
     (void)state;
     struct desk d;
-    struct service_owner_read owner = { .signer = { .wallet = { { 1 } }, .may_be_contract = true },
-                                        .until_ms = UINT64_MAX };
+    struct state_owner_read owner = { .signer = { .wallet = { { 1 } }, .may_be_contract = true },
+                                      .until_ms = UINT64_MAX };
     desk_open(&d);
     assert_ok(check_taker(&d, owner, "kept", "s", E_OK));
     assert_err(check_taker(&d, owner, "kept", "forged", E_DENIED), DENIED);
@@ -292,9 +292,9 @@ static void test_marks(void **state) {
     assert_int_equal(view.fetched, 1U << 2);
     /* It can be read by members, and by no app. */
     struct store_stats stats;
-    service_kv_stats(d.f.shared.kv, &stats);
+    state_store_stats(d.f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 1);
-    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_CLOCK, "no");
+    (void)state_readiness_set(&d.f.readiness, READINESS_CHECK_CLOCK, "no");
     assert_false(passes(&d, &method_RecoveryService_ConfirmShare, NULL, &why));
     assert_int_equal(why.code, STATUS_FAILED_PRECONDITION);
     desk_close(&d);

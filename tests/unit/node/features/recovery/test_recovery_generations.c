@@ -100,7 +100,7 @@ static void adopt(void) {
     assert_true(recovery_take(after.recovery, before.f.master.hash));
     assert_true(keys_ring_copy(after.f.shared.keys, before.f.master.hash, secret));
     assert_memory_equal(secret, before.f.master.secret, sizeof(secret));
-    service_status_set_master_hash(after.status, before.f.master.hash);
+    state_status_set_master_hash(after.status, before.f.master.hash);
     recovery_end_wait(after.recovery);
 }
 
@@ -159,7 +159,7 @@ static void test_marks_are_per_secret(void **state) {
         assert_int_equal(view_of(&before).fetched, 1);
         abandon(entry);
     }
-    service_kv_stats(before.f.shared.kv, &stats);
+    state_store_stats(before.f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 2);
 }
 

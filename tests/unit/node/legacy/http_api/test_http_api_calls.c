@@ -523,12 +523,12 @@ static void test_not_ready(void **state) {
     struct http_exchange x;
     world_ask(&w, &x, HTTP_VERB_GET, "/kms/data/k", "");
     struct http_exchange again = x;
-    (void)service_readiness_set(&w.readiness, READINESS_CHECK_REPLICA, "data is missing");
+    (void)state_readiness_set(&w.readiness, READINESS_CHECK_REPLICA, "data is missing");
     world_send(&w, &x);
     assert_int_equal(x.code, 503);
     assert_non_null(strstr(x.body, "out of sync with the cluster: data is missing"));
     /* A reason that would make the client avoid the node, or forget a key, is not told. */
-    (void)service_readiness_set(&w.readiness, READINESS_CHECK_REPLICA, "a read timed out");
+    (void)state_readiness_set(&w.readiness, READINESS_CHECK_REPLICA, "a read timed out");
     world_send(&w, &again);
     assert_int_equal(again.code, 503);
     assert_non_null(strstr(again.body, "out of sync with the cluster\"}"));
