@@ -444,7 +444,7 @@ def test_a_lost_record_brings_back_the_same_keys(tmp_path: pathlib.Path) -> None
 
 
 def test_a_deep_pipeline_of_signatures_lets_other_calls_pass(keys: Keys) -> None:
-    """All requests arrive in one TLS record. test_service_keys.c tests the order among several apps."""
+    """All requests arrive in one TLS record. test_named_keys.c tests the order among several apps."""
     keys.CreateKey("k", type=P256)
     sign = harness.messages("KeyService/Sign")[0](name="k").SerializeToString()
     frames = [keys.conn.request_frame("KeyService/Sign", sign, 100_000) for _ in range(200)]

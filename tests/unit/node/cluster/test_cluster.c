@@ -4,7 +4,7 @@
 #define _GNU_SOURCE
 #include "cluster_world.h"
 
-#define BACKOFF_MIN_MS UINT64_C(100) /* As service_fixture.h has it, half of it random. */
+#define BACKOFF_MIN_MS UINT64_C(100) /* As dispatch_fixture.h has it, half of it random. */
 #define BACKOFF_MAX_MS UINT64_C(1000)
 
 static void answer_nothing(struct member *m, const struct scripted_request *r) {

@@ -3,7 +3,7 @@
  * for the master secret. net's side of a call is played by this file. */
 #include "cluster/answer.h"
 #include "dispatch/method.h"
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 
 struct rpc_call {
     struct fixture *f;

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 #include "state/moment.h"
 
 #define DEADLINE_MS 60000u /* Far more than a thread takes to start. */

@@ -5,11 +5,11 @@
 #include "audit/queue.h"
 #include "base/clock.h"
 #include "dispatch/audit_calls.h"
+#include "dispatch_fixture.h"
 #include "features/audit/records.h"
 #include "features/audit/service.h"
 #include "features/audit/writer.h"
 #include "formats/audit_verify.h"
-#include "service_fixture.h"
 #include "state/audit_gaps.h"
 
 #define KIB UINT64_C(1024)

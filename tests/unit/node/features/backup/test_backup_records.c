@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The records that the cluster keeps about backups: when the history changes, and the last backup. */
 #include "auth_base/rules.h"
+#include "dispatch_fixture.h"
 #include "features/backup/records.h"
-#include "service_fixture.h"
 #include "state/history.h"
 
 struct history {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A restore in the service: wallets that meet live ones, and the marks that make a signature work once. */
+#include "dispatch_fixture.h"
 #include "features/backup/restore.h"
-#include "service_fixture.h"
 
 #define APP_ID 7
 #define KEY "wallet/eth/app/main/private_key"

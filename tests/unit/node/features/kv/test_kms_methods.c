@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* KmsService's methods over a real store: what they check, give and refuse. */
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 #include "vectors.h"
 
 /* ---- Derive ---- */

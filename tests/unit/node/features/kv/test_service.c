@@ -2,8 +2,8 @@
 /* The small parts of the service: clock, readiness, keys, checks, tokens. */
 #include "base/text.h"
 #include "dispatch/checks.h"
+#include "dispatch_fixture.h"
 #include "features/kv/token.h"
-#include "service_fixture.h"
 #include "state/clock.h"
 #include "state/readiness.h"
 #include "test.h"

@@ -9,7 +9,7 @@
 #include "crypto/aes_gcm.h"
 #include "crypto/eth.h"
 #include "crypto/sha256.h"
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 #include "takeover/book.h"
 #include "takeover/settle.h"
 #include "takeover/stage.h"

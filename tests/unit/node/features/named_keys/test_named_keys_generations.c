@@ -3,9 +3,9 @@
  * and keys whose records were lost. A second fixture with the same secrets stands for another node, or for
  * the same cluster after a recovery. */
 #include "crypto/age.h"
+#include "dispatch_fixture.h"
 #include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
-#include "service_fixture.h"
 #include "state/history.h"
 #include "vectors.h"
 

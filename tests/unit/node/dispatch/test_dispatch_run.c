@@ -485,5 +485,5 @@ int main(void) {
         cmocka_unit_test(test_put_without_memory_says_what_was_done),
         cmocka_unit_test(test_ended_put_is_not_made),
     };
-    return cmocka_run_group_tests_name("service_kms", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("dispatch_run", tests, NULL, NULL);
 }

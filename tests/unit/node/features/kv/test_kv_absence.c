@@ -186,5 +186,5 @@ int main(void) {
         cmocka_unit_test(test_same_is_proven_first),
         cmocka_unit_test(test_delete_is_proven_first),
     };
-    return cmocka_run_group_tests_name("service_absence", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("kv_absence", tests, NULL, NULL);
 }

@@ -2,7 +2,7 @@
 /* KmsService's List and its batches, and what happens without memory. */
 #include <stdio.h>
 
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 
 /* ---- List ---- */
 
@@ -282,5 +282,5 @@ int main(void) {
         cmocka_unit_test(test_largest_batch_get_is_bounded),
         cmocka_unit_test(test_no_memory),
     };
-    return cmocka_run_group_tests_name("service_lists", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("kv_lists", tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stamps that callers show: what each method makes of them. */
-#include "service_fixture.h"
+#include "dispatch_fixture.h"
 
 enum method { PUT, DELETE, BATCH_PUT, GET, LIST, BATCH_GET, METHOD_COUNT };
 
@@ -334,5 +334,5 @@ int main(void) {
         cmocka_unit_test(test_own_writes_are_known),
     };
     memcpy(tests + count, others, sizeof(others));
-    return cmocka_run_group_tests_name("service_stamps", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("kv_stamps", tests, NULL, NULL);
 }
