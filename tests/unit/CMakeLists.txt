@@ -83,7 +83,7 @@ nova_test(node/pages/pages MODULES pages feature_audit LIBRARIES Jansson::Jansso
 nova_test(lib/base/process MODULES base)
 nova_test(node/legacy/http_api/http_api_message MODULES http_api LIBRARIES Jansson::Jansson)
 nova_test(node/legacy/http_api/http_api_calls MODULES http_api)
-nova_test(node/legacy/http_api/http_api_doubts MODULES http_api)
+nova_test(node/legacy/http_api/http_api_auth_budget MODULES http_api)
 nova_test(node/legacy/http_api/http_api_text MODULES http_api LIBRARIES Jansson::Jansson)
 nova_test(node/legacy/takeover/takeover_progress MODULES takeover)
 nova_test(node/legacy/takeover/takeover_stage MODULES feature_kv takeover)

@@ -89,8 +89,8 @@ struct http_site {
     size_t route_count;
     /* Returns true if the request's sender is subject to the time budget even on a cheap route.
      * May be NULL. */
-    bool (*is_doubted)(void *ctx, const struct http_request *request);
-    void *doubt_ctx;
+    bool (*is_over_auth_budget)(void *ctx, const struct http_request *request);
+    void *auth_budget_ctx;
     /* The port does not belong to an rpc_server, so it cannot upgrade to TLS. */
     bool has_no_upgrade;
     /* A refusal repeats its "error" as "message", the only member that AWS's clients show. */

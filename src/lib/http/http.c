@@ -364,14 +364,15 @@ void http_input(struct http *http, struct reader *in) {
     }
 }
 
-static bool is_doubted(const struct http *http) {
+static bool is_over_auth_budget(const struct http *http) {
     const struct http_site *site = http->cfg.site;
-    return site->is_doubted != NULL && site->is_doubted(site->doubt_ctx, &http->exchange.request);
+    return site->is_over_auth_budget != NULL &&
+           site->is_over_auth_budget(site->auth_budget_ctx, &http->exchange.request);
 }
 
 bool http_is_cheap(const struct http *http) {
     return http->cfg.is_plain &&
-           (http->route == NULL || (http->route->is_cheap && !is_doubted(http)));
+           (http->route == NULL || (http->route->is_cheap && !is_over_auth_budget(http)));
 }
 
 void http_handle(struct http *http) {

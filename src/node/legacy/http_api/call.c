@@ -231,8 +231,8 @@ static void open_envelope(struct http_api_call *call) {
 }
 
 void http_api_call_admit(struct http_api_call *call) {
-    http_api_doubts_take_back(&call->api->doubts, call->doubt_slot, call->doubt_us,
-                              uv_now(call->api->cfg.loop));
+    http_api_auth_budget_refund(&call->api->auth_budget, call->auth_budget_slot,
+                                call->auth_charged_us, uv_now(call->api->cfg.loop));
     call->who = *(const struct dispatch_caller *)rpc_caller_context(call->caller->net);
     enum platform_fault fault = http_api_callers_use_nonce(call);
     if (fault == PLATFORM_FINE) {

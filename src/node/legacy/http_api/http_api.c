@@ -176,10 +176,11 @@ static void gone_cb(void *ctx) {
 }
 
 /* Charges the time spent so far to the client's address. Admission refunds it. */
-static void doubt(struct http_api_call *call) {
+static void charge_auth_budget(struct http_api_call *call) {
     struct http_api *api = call->api;
-    call->doubt_us = (uint32_t)(clock_mono_us() - call->began_us);
-    http_api_doubts_add(&api->doubts, call->doubt_slot, call->doubt_us, uv_now(api->cfg.loop));
+    call->auth_charged_us = (uint32_t)(clock_mono_us() - call->began_us);
+    http_api_auth_budget_charge(&api->auth_budget, call->auth_budget_slot, call->auth_charged_us,
+                                uv_now(api->cfg.loop));
 }
 
 /* The checks run in the same order as on the Python and Rust nodes. */
@@ -189,7 +190,7 @@ static void begin_call(struct http_api_call *call) {
     call->began_us = clock_mono_us();
     bool is_taken = call->kind == PLATFORM_GET ? take_key(call) : take_body(call);
     if (!is_taken) {
-        doubt(call);
+        charge_auth_budget(call);
     }
     if (!is_taken || !is_ready(call->api, x)) {
         call->x = NULL;
@@ -197,7 +198,7 @@ static void begin_call(struct http_api_call *call) {
         return;
     }
     enum platform_fault fault = check_proof(call, &wallet);
-    doubt(call);
+    charge_auth_budget(call);
     if (fault != PLATFORM_FINE) {
         http_api_call_fail(call, fault, NULL);
         return;
@@ -220,7 +221,8 @@ static void handle_call(struct http_api *api, struct http_exchange *x,
     call->x = x;
     call->kind = kind;
     call->until_ms = uv_now(api->cfg.loop) + CALL_TIMEOUT_MS;
-    call->doubt_slot = http_api_doubts_slot(&api->hash_key, http_exchange_request(x)->address);
+    call->auth_budget_slot =
+        http_api_auth_budget_slot(&api->hash_key, http_exchange_request(x)->address);
     arena_init(&call->arena, ARENA_BYTES_MAX);
     http_exchange_on_end(x, gone_cb, call);
     http_api_steps_run(call, http_exchange_request(x)->body.len, begin_call);
@@ -248,11 +250,11 @@ static void handle_nodes(void *ctx, struct http_exchange *x) {
 }
 
 /* Only /kms/ is limited. Nonces are cheap, and every client needs them. */
-static bool is_doubted(void *ctx, const struct http_request *request) {
+static bool is_over_auth_budget(void *ctx, const struct http_request *request) {
     struct http_api *api = ctx;
-    uint32_t slot = http_api_doubts_slot(&api->hash_key, request->address);
+    uint32_t slot = http_api_auth_budget_slot(&api->hash_key, request->address);
     return span_has_prefix(request->path, SPAN_LIT("/kms/")) &&
-           http_api_doubts_has(&api->doubts, slot, uv_now(api->cfg.loop));
+           http_api_auth_budget_is_spent(&api->auth_budget, slot, uv_now(api->cfg.loop));
 }
 
 void http_api_routes(struct http_api *api, struct http_site *site) {
@@ -270,8 +272,8 @@ void http_api_routes(struct http_api *api, struct http_site *site) {
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         http_site_add(site, &routes[i]);
     }
-    site->is_doubted = is_doubted;
-    site->doubt_ctx = api;
+    site->is_over_auth_budget = is_over_auth_budget;
+    site->auth_budget_ctx = api;
 }
 
 /* ---- The node's wallet and key, from Odyn ---- */

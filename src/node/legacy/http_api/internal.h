@@ -7,7 +7,7 @@
 
 #include "auth_base/table.h"
 #include "dispatch/call.h"
-#include "http_api/doubts.h"
+#include "http_api/auth_budget.h"
 #include "http_api/envelope.h"
 #include "http_api/http_api.h"
 #include "http_api/proof.h"
@@ -83,8 +83,8 @@ struct http_api_call {
     enum platform_call_kind kind;
     uint64_t until_ms; /* The monotonic deadline. */
     uint64_t began_us;
-    uint32_t doubt_slot; /* Of the client's address. */
-    uint32_t doubt_us;   /* Time charged before the caller was authenticated. */
+    uint32_t auth_budget_slot; /* Of the client's address. */
+    uint32_t auth_charged_us;  /* Time charged before the caller was authenticated. */
     uint64_t nonce_id;
     uint64_t envelope_id;
     struct span signature;             /* The request's signature, borrowed from the exchange. */
@@ -162,7 +162,7 @@ struct http_api {
     struct auth_table apps;
     struct auth_list app_list;
     struct siphash_key hash_key;
-    struct http_api_doubts doubts;
+    struct http_api_auth_budget auth_budget;
     size_t held_bytes;  /* Reserved by all calls. */
     size_t nonce_bytes; /* In the tables of used nonces. */
     size_t envelope_bytes;

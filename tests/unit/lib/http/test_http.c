@@ -347,7 +347,7 @@ static void test_doubted_requests_take_turns(void **state) {
     for (size_t i = 0; i < TEST_ROWS(rows); i++) {
         struct http_world world;
         world_open(&world, true);
-        world.site.is_doubted = is_from_peer;
+        world.site.is_over_auth_budget = is_from_peer;
         struct reader in = { (const uint8_t *)rows[i].text, strlen(rows[i].text) };
         http_input(world.http, &in);
         assert_int_equal(http_state(world.http), HTTP_READY);

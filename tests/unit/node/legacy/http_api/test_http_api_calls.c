@@ -587,20 +587,20 @@ static void test_bad_proofs_have_to_wait(void **state) {
     struct http_exchange x;
     const struct http_request other = { .path = SPAN_LIT("/kms/derive"),
                                         .address = SPAN_LIT("192.0.2.2") };
-    bool is_doubted = false;
+    bool is_over_auth_budget = false;
     world_ask(&w, &x, HTTP_VERB_POST, "/kms/derive", DERIVE);
     x.request.address = SPAN_LIT("192.0.2.1");
     (void)snprintf(x.timestamp, sizeof(x.timestamp), "1");
-    for (int i = 0; i < 1000000 && !is_doubted; i++) {
+    for (int i = 0; i < 1000000 && !is_over_auth_budget; i++) {
         x.code = 0;
         world_send(&w, &x);
         assert_int_equal(x.code, 403);
-        is_doubted = w.site.is_doubted(w.site.doubt_ctx, &x.request);
+        is_over_auth_budget = w.site.is_over_auth_budget(w.site.auth_budget_ctx, &x.request);
     }
-    assert_true(is_doubted);
-    assert_false(w.site.is_doubted(w.site.doubt_ctx, &other));
+    assert_true(is_over_auth_budget);
+    assert_false(w.site.is_over_auth_budget(w.site.auth_budget_ctx, &other));
     x.request.path = SPAN_LIT("/nonce");
-    assert_false(w.site.is_doubted(w.site.doubt_ctx, &x.request));
+    assert_false(w.site.is_over_auth_budget(w.site.auth_budget_ctx, &x.request));
 }
 
 /* One in each turn of the loop, however many there are; a client that goes does not wait. */
