@@ -45,14 +45,15 @@ static RC pull(struct takeover_rounds *r, struct takeover_watched *watched, bool
     if (takeover_snapshot_open(text, &source.snapshot).err != E_OK) {
         return FAIL(why, MALFORMED, "its response is not a snapshot");
     }
-    struct rc rc = takeover_snapshot_find_marker(source.snapshot, &source.marker, &r->kept.arena);
+    struct rc rc =
+        takeover_snapshot_find_marker(source.snapshot, &source.marker, &r->stored_records.arena);
     if (rc.err == E_NOT_FOUND) {
         watched->marker_count = 0;
         return FAIL(why, BAD_AUTH,
                     "its snapshot is not current: check its clock and the proxy in front of it");
     }
     TRY(rc);
-    TRY(takeover_stage_take(&r->kept, &source, &staged, why));
+    TRY(takeover_stage_take(&r->stored_records, &source, &staged, why));
     *is_same = !staged.is_changed;
     member->record_count = staged.live_count;
     member->snapshot_bytes = text.len;
@@ -62,7 +63,7 @@ static RC pull(struct takeover_rounds *r, struct takeover_watched *watched, bool
 
 /* Returns true if another new node, as far as there is one, has everything that this node has staged. */
 static bool is_safe(const struct takeover *t) {
-    const struct store_stamp *last = &t->rounds->kept.last;
+    const struct store_stamp *last = &t->rounds->stored_records.last;
     const struct state_shared *shared = t->cfg.shared;
     (void)state_store_lock(shared->kv);
     bool is_safe =

@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "takeover/book.h"
+#include "takeover/bookkeeping.h"
 #include "takeover/client.h"
 #include "takeover/stage.h"
 #include "takeover/takeover.h"
@@ -31,9 +31,9 @@ struct takeover_watched {
 /* State that only the takeover's thread uses. */
 struct takeover_rounds {
     struct takeover_client *client;
-    uint8_t hash[KEYS_HASH_BYTES]; /* Of the master secret that kept uses. */
-    struct takeover_kept kept;
-    struct takeover_book book;
+    uint8_t hash[KEYS_HASH_BYTES]; /* Of the master secret that stored_records uses. */
+    struct takeover_stored_records stored_records;
+    struct takeover_bookkeeping bookkeeping;
     struct registry_members *members;
     const struct auth_instance *asked[REGISTRY_MEMBER_COUNT_MAX + TAKEOVER_MEMBER_COUNT_MAX];
     struct takeover_about about[REGISTRY_MEMBER_COUNT_MAX + TAKEOVER_MEMBER_COUNT_MAX];
@@ -65,10 +65,10 @@ struct takeover {
     struct wallet wallet;
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the master secret in use. */
     struct takeover_taken taken;
-    struct takeover_book book; /* The latest copy. */
-    bool was_under_way;        /* When the book was read. */
-    uint64_t began_at_ms;      /* When was_under_way became true. */
-    bool has_accepted;         /* The owner has accepted a loss, which is not in the book yet. */
+    struct takeover_bookkeeping bookkeeping; /* The latest copy. */
+    bool was_under_way;                      /* When the bookkeeping was read. */
+    uint64_t began_at_ms;                    /* When was_under_way became true. */
+    bool has_accepted; /* The owner has accepted a loss, which is not in the bookkeeping yet. */
     uint8_t accepted[TAKEOVER_LOSS_ID_BYTES];
 };
 
@@ -93,5 +93,5 @@ void takeover_rounds_close(struct takeover *takeover);
 /* Runs one round of a takeover that is under way. is_ready: this node has caught up with the
  * other new nodes, and can import data. */
 void takeover_round(struct takeover *takeover, bool is_ready);
-/* Writes the owner's acceptance, if there is one, and copies the book for other threads. */
-void takeover_read_book(struct takeover *takeover, bool is_under_way);
+/* Writes the owner's acceptance, if there is one, and copies the bookkeeping for other threads. */
+void takeover_read_bookkeeping(struct takeover *takeover, bool is_under_way);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rounds of a takeover: decide which instances are old nodes, follow each of them, and finish when all are
  * done. One new node leads: the first registered of those in service. If it crashes, the next one continues
- * from the book. Two leaders at once do no harm (takeover/stage.h). */
+ * from the bookkeeping. Two leaders at once do no harm (takeover/stage.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,16 +91,16 @@ static struct takeover_watched *watch(struct takeover_rounds *r,
     return watched;
 }
 
-/* The book is the truth, because another node may have led in between. Of its states only DONE is adopted:
+/* The bookkeeping is the truth, because another node may have led in between. Of its states only DONE is adopted:
  * the timers of the others start again here. */
-static void watch_book(struct takeover_rounds *r) {
+static void watch_bookkeeping(struct takeover_rounds *r) {
     for (size_t i = 0; i < r->watched_count; i++) {
         if (r->watched[i].progress.phase == TAKEOVER_DONE) {
             r->watched[i].progress = (struct takeover_progress){ 0 };
         }
     }
-    for (size_t i = 0; i < r->book.count; i++) {
-        const struct takeover_member *member = &r->book.at[i];
+    for (size_t i = 0; i < r->bookkeeping.count; i++) {
+        const struct takeover_member *member = &r->bookkeeping.at[i];
         struct takeover_watched *watched = watch(r, &member->instance);
         if (watched != NULL) {
             watched->member = *member;
@@ -117,7 +117,7 @@ static void unwatch_new_nodes(struct takeover_rounds *r, const struct auth_insta
     for (size_t i = r->watched_count; i > 0; i--) {
         const struct wallet *wallet = &r->watched[i - 1].member.instance.wallet;
         if ((wallet_equal(wallet, &self->wallet) || is_new_node(others, wallet, false)) &&
-            takeover_book_remove(&r->kept, wallet).err == E_OK) {
+            takeover_bookkeeping_remove(&r->stored_records, wallet).err == E_OK) {
             r->watched[i - 1] = r->watched[--r->watched_count];
         }
     }
@@ -182,35 +182,35 @@ static void log_findings(const struct takeover_findings *findings) {
     }
 }
 
-/* The book says "settled" before the first staged entry is deleted. A node that continues after a crash
+/* The bookkeeping says "settled" before the first staged entry is deleted. A node that continues after a crash
  * therefore never merges a part of the entries. */
 static RC settle(struct takeover_rounds *r, struct status *why) {
     struct takeover_settled settled;
-    TRY(takeover_settle(&r->kept, &settled, why));
-    TRY(takeover_book_note(&r->kept, "", why));
-    TRY(takeover_book_settle(&r->kept, why));
-    for (size_t i = 0; i < r->book.count; i++) {
-        log_findings(&r->book.at[i].findings);
+    TRY(takeover_settle(&r->stored_records, &settled, why));
+    TRY(takeover_bookkeeping_note(&r->stored_records, "", why));
+    TRY(takeover_bookkeeping_settle(&r->stored_records, why));
+    for (size_t i = 0; i < r->bookkeeping.count; i++) {
+        log_findings(&r->bookkeeping.at[i].findings);
     }
     log_findings(&settled.findings);
     /* Event takeover.end: The takeover finished, or a step failed and is retried. */
     LOG(INFO, "takeover.end", "records=%" PRIu64 " unusable=%" PRIu64 " lost_nodes=%" PRIu64,
-        settled.record_count, r->book.loss.record_count, r->book.loss.node_count);
+        settled.record_count, r->bookkeeping.loss.record_count, r->bookkeeping.loss.node_count);
     return OK;
 }
 
-static struct adoption_data claim_of(const struct takeover_book *book) {
+static struct adoption_data claim_of(const struct takeover_bookkeeping *bookkeeping) {
     struct adoption_data claim = {
         .source = ADOPTION_FROM_OLD_NODE,
-        .old_nodes = { .count = book->count,
-                       .has_unknown = book->note[0] != '\0',
-                       .loses_records = book->loss.record_count > 0,
-                       .is_loss_accepted = book->loss.is_accepted,
-                       .is_settled = book->is_settled },
+        .old_nodes = { .count = bookkeeping->count,
+                       .has_unknown = bookkeeping->note[0] != '\0',
+                       .loses_records = bookkeeping->loss.record_count > 0,
+                       .is_loss_accepted = bookkeeping->loss.is_accepted,
+                       .is_settled = bookkeeping->is_settled },
     };
-    for (size_t i = 0; i < book->count; i++) {
-        claim.old_nodes.done_count += book->at[i].phase == TAKEOVER_DONE ? 1 : 0;
-        claim.old_nodes.lost_count += book->at[i].phase == TAKEOVER_LOST ? 1 : 0;
+    for (size_t i = 0; i < bookkeeping->count; i++) {
+        claim.old_nodes.done_count += bookkeeping->at[i].phase == TAKEOVER_DONE ? 1 : 0;
+        claim.old_nodes.lost_count += bookkeeping->at[i].phase == TAKEOVER_LOST ? 1 : 0;
     }
     return claim;
 }
@@ -218,8 +218,8 @@ static struct adoption_data claim_of(const struct takeover_book *book) {
 /* This node serves data from now on. The others follow when they have pulled everything from it. */
 static void serve_data(struct takeover *t) {
     const struct state_shared *shared = t->cfg.shared;
-    const struct adoption_data claim = claim_of(&t->rounds->book);
-    struct rc rc = takeover_stage_clear(&t->rounds->kept);
+    const struct adoption_data claim = claim_of(&t->rounds->bookkeeping);
+    struct rc rc = takeover_stage_clear(&t->rounds->stored_records);
     if (rc.err != E_OK) {
         LOG(WARN, "takeover.end", "reason=\"staged records stay in memory\" err=%s",
             err_name(rc.err));
@@ -242,30 +242,30 @@ static RC follow_all(struct takeover *t, struct status *why) {
         takeover_follow(t, watched,
                         is_list_partial ||
                             find_listed(r, &watched->member.instance.wallet) != NULL);
-        TRY(takeover_book_write(&r->kept, &watched->member, why));
+        TRY(takeover_bookkeeping_write(&r->stored_records, &watched->member, why));
     }
     return OK;
 }
 
-/* The decision to finish is made from the book, which is what the operator sees and the owner signs. */
+/* The decision to finish is made from the bookkeeping, which is what the operator sees and the owner signs. */
 static RC lead(struct takeover *t, const char *note, struct status *why) {
     struct takeover_rounds *r = t->rounds;
     struct takeover_findings findings;
     TRY(follow_all(t, why));
-    TRY(takeover_review(&r->kept, &findings));
-    TRY(takeover_book_findings(&r->kept, &findings, why));
-    TRY(takeover_book_note(&r->kept, note, why));
-    const struct takeover_loss former = r->book.loss;
-    TRY(takeover_book_read(&r->kept, r->hash, &r->book));
-    if (takeover_loss_is_open(&r->book.loss) &&
+    TRY(takeover_review(&r->stored_records, &findings));
+    TRY(takeover_bookkeeping_findings(&r->stored_records, &findings, why));
+    TRY(takeover_bookkeeping_note(&r->stored_records, note, why));
+    const struct takeover_loss former = r->bookkeeping.loss;
+    TRY(takeover_bookkeeping_read(&r->stored_records, r->hash, &r->bookkeeping));
+    if (takeover_loss_is_open(&r->bookkeeping.loss) &&
         !span_equal((struct span){ former.id, sizeof(former.id) },
-                    (struct span){ r->book.loss.id, sizeof(former.id) })) {
+                    (struct span){ r->bookkeeping.loss.id, sizeof(former.id) })) {
         /* Event takeover.loss: A loss awaits acceptance, or was accepted. */
-        LOG(WARN, "takeover.loss", "records=%" PRIu64 " nodes=%" PRIu64, r->book.loss.record_count,
-            r->book.loss.node_count);
+        LOG(WARN, "takeover.loss", "records=%" PRIu64 " nodes=%" PRIu64,
+            r->bookkeeping.loss.record_count, r->bookkeeping.loss.node_count);
     }
-    const struct adoption_data claim = claim_of(&r->book);
-    if (!r->book.is_settled && adoption_ends_wait(ADOPTION_WAIT_TAKEOVER, &claim)) {
+    const struct adoption_data claim = claim_of(&r->bookkeeping);
+    if (!r->bookkeeping.is_settled && adoption_ends_wait(ADOPTION_WAIT_TAKEOVER, &claim)) {
         TRY(settle(r, why));
         serve_data(t);
     }
@@ -277,7 +277,7 @@ static void report_failure(struct takeover_rounds *r, struct rc rc, struct statu
     status_complete(why, rc);
     LOG_LIMITED(ERROR, "takeover.end", "failed reason=\"%s\"", why->text);
     text_copy(why->text, note, sizeof(note));
-    rc = takeover_book_note(&r->kept, note, why);
+    rc = takeover_bookkeeping_note(&r->stored_records, note, why);
     (void)rc.err; /* The log has it, and the next round tries again. */
 }
 
@@ -291,10 +291,10 @@ static RC begin(struct takeover *t) {
     if (!span_equal((struct span){ hash, sizeof(hash) },
                     (struct span){ r->hash, sizeof(r->hash) })) {
         memcpy(r->hash, hash, sizeof(hash));
-        keys_apps_use(r->kept.keys, hash);
+        keys_apps_use(r->stored_records.keys, hash);
     }
-    r->kept.now_unix_ms = state_clock_unix_ms(shared->clock, clock_mono_ms());
-    return takeover_book_read(&r->kept, r->hash, &r->book);
+    r->stored_records.now_unix_ms = state_clock_unix_ms(shared->clock, clock_mono_ms());
+    return takeover_bookkeeping_read(&r->stored_records, r->hash, &r->bookkeeping);
 }
 
 static RC write_acceptance(struct takeover *t) {
@@ -309,11 +309,11 @@ static RC write_acceptance(struct takeover *t) {
     if (!has_accepted) {
         return OK;
     }
-    TRY(takeover_book_accept(&r->kept, id, &why));
-    return takeover_book_read(&r->kept, r->hash, &r->book);
+    TRY(takeover_bookkeeping_accept(&r->stored_records, id, &why));
+    return takeover_bookkeeping_read(&r->stored_records, r->hash, &r->bookkeeping);
 }
 
-void takeover_read_book(struct takeover *t, bool is_under_way) {
+void takeover_read_bookkeeping(struct takeover *t, bool is_under_way) {
     struct rc rc = begin(t);
     rc = rc.err == E_OK ? write_acceptance(t) : rc;
     if (rc.err != E_OK && is_under_way) {
@@ -322,7 +322,7 @@ void takeover_read_book(struct takeover *t, bool is_under_way) {
     }
     (void)pthread_mutex_lock(&t->mutex);
     if (rc.err == E_OK) {
-        t->book = t->rounds->book;
+        t->bookkeeping = t->rounds->bookkeeping;
     }
     t->began_at_ms = t->was_under_way ? t->began_at_ms : clock_mono_ms();
     t->was_under_way = is_under_way;
@@ -336,7 +336,7 @@ static void find_old_nodes(struct takeover *t, const struct auth_instance *self,
     (void)pthread_mutex_lock(&t->mutex);
     const struct auth_instance giver = t->taken.giver;
     (void)pthread_mutex_unlock(&t->mutex);
-    watch_book(r);
+    watch_bookkeeping(r);
     if (giver.id != 0) {
         (void)watch(r, &giver);
     }
@@ -365,14 +365,15 @@ void takeover_round(struct takeover *t, bool is_ready) {
     if (is_ready && !others.is_first) {
         return;
     }
-    if (is_ready && r->book.is_settled) {
+    if (is_ready && r->bookkeeping.is_settled) {
         serve_data(t);
         return;
     }
     r->marker.app_id = self->app_id;
     r->marker.version.writer = wallet;
     if (r->marker.version.count == 0) {
-        r->marker.version.count = r->kept.now_unix_ms; /* Above those of an earlier process. */
+        r->marker.version.count =
+            r->stored_records.now_unix_ms; /* Above those of an earlier process. */
     }
     find_old_nodes(t, self, &others, note);
     struct rc rc = is_ready ? lead(t, note, &why) : OK;
@@ -397,11 +398,11 @@ RC takeover_rounds_init(struct takeover *t) {
         .ctx = t,
         .pause_cb = takeover_pause,
     };
-    r->kept.shared = t->cfg.shared;
-    arena_init(&r->kept.arena, ARENA_BYTES_MAX);
+    r->stored_records.shared = t->cfg.shared;
+    arena_init(&r->stored_records.arena, ARENA_BYTES_MAX);
     r->members = calloc(1, sizeof(*r->members));
     ENSURE(r->members != NULL, NOMEM);
-    TRY(keys_apps_init(&r->kept.keys, t->cfg.shared->keys, KEYS_COUNT));
+    TRY(keys_apps_init(&r->stored_records.keys, t->cfg.shared->keys, KEYS_COUNT));
     return takeover_client_init(&r->client, &client);
 }
 
@@ -411,8 +412,8 @@ void takeover_rounds_close(struct takeover *t) {
         return;
     }
     takeover_client_close(&r->client);
-    keys_apps_close(&r->kept.keys);
-    arena_close(&r->kept.arena);
+    keys_apps_close(&r->stored_records.keys);
+    arena_close(&r->stored_records.arena);
     free(r->members);
     free(r);
     t->rounds = NULL;

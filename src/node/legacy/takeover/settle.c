@@ -5,14 +5,14 @@
 
 #include "crypto/eth.h"
 #include "keys/wallets.h"
-#include "takeover/book.h"
+#include "takeover/bookkeeping.h"
 #include "takeover/stage.h"
 
 #define PRIVATE_KEY_SUFFIX "/private_key"
 #define ADDRESS_SUFFIX "/address"
 
 struct settling {
-    struct takeover_kept *kept;
+    struct takeover_stored_records *stored_records;
     bool is_review;
     uint64_t app_id;
     struct takeover_settled *out;
@@ -39,14 +39,14 @@ static RC put(const struct settling *s, struct span key, const struct value *val
     const struct takeover_write write = { .app_id = s->app_id,
                                           .key = key,
                                           .value = value->plain,
-                                          .ttl_ms =
-                                              ttl_left_ms(value->record, s->kept->now_unix_ms),
+                                          .ttl_ms = ttl_left_ms(value->record,
+                                                                s->stored_records->now_unix_ms),
                                           .is_first = true };
     /* If another node has settled meanwhile, it may have deleted some of this key's versions. */
-    if (s->is_review || takeover_book_is_settled(s->kept)) {
+    if (s->is_review || takeover_bookkeeping_is_settled(s->stored_records)) {
         return OK;
     }
-    struct rc rc = takeover_kept_put(s->kept, &write, s->why);
+    struct rc rc = takeover_stored_records_put(s->stored_records, &write, s->why);
     s->out->record_count += rc.err == E_OK ? 1 : 0;
     return rc.err == E_EXISTS ? OK : rc; /* An earlier attempt or another node has written it. */
 }
@@ -55,10 +55,10 @@ static RC put(const struct settling *s, struct span key, const struct value *val
 static RC open_value(const struct settling *s, const struct takeover_record *record,
                      struct value *out) {
     enum takeover_reason reason = TAKEOVER_MALFORMED;
-    ENSURE(!record->is_deleted && !takeover_record_is_gone(record, s->kept->now_unix_ms),
+    ENSURE(!record->is_deleted && !takeover_record_is_gone(record, s->stored_records->now_unix_ms),
            NOT_FOUND);
     out->record = record;
-    struct rc rc = takeover_stage_open(s->kept, s->app_id, record, &out->plain, &reason);
+    struct rc rc = takeover_stage_open(s->stored_records, s->app_id, record, &out->plain, &reason);
     if (rc.err == E_INVALID) {
         takeover_findings_add(&s->out->findings, s->app_id, reason);
         return ERR(NOT_FOUND);
@@ -85,7 +85,7 @@ static bool is_replaced(const struct settling *s, const struct takeover_versions
     for (size_t i = 0; i < versions->count; i++) {
         const struct takeover_record *rival = &versions->at[i];
         if ((rival->is_deleted || !only_by_delete) &&
-            takeover_record_replaces(rival, version, s->kept->now_unix_ms) &&
+            takeover_record_replaces(rival, version, s->stored_records->now_unix_ms) &&
             !was_dropped_between(versions, rival, version)) {
             return true;
         }
@@ -137,7 +137,7 @@ static void add_value(struct values *values, struct value value) {
 
 static RC read_values(const struct settling *s, const struct takeover_versions *versions,
                       struct values *out) {
-    *out = (struct values){ .at = arena_take(&s->kept->arena,
+    *out = (struct values){ .at = arena_take(&s->stored_records->arena,
                                              (versions->count + 1) * sizeof(*out->at)) };
     ENSURE(out->at != NULL, NOMEM);
     for (size_t i = 0; i < versions->count; i++) {
@@ -160,7 +160,7 @@ static RC other_half(const struct settling *s, struct span key, struct span suff
     const struct span stem = { key.ptr, key.len - suffix.len };
     ENSURE(span_equal((struct span){ key.ptr + stem.len, suffix.len }, suffix), INVALID);
     const size_t bytes = stem.len + other_suffix.len;
-    struct writer name = { arena_take(&s->kept->arena, bytes), 0, bytes };
+    struct writer name = { arena_take(&s->stored_records->arena, bytes), 0, bytes };
     ENSURE(name.ptr != NULL, NOMEM);
     TRY(write_span(&name, stem));
     TRY(write_span(&name, other_suffix));
@@ -218,7 +218,7 @@ static RC settle_address(const struct settling *s, const struct values *addresse
     char text[WALLET_TEXT_BYTES];
     reading.out = &ignored;
     TRY(other_half(s, key, SPAN_LIT(ADDRESS_SUFFIX), SPAN_LIT(PRIVATE_KEY_SUFFIX), &private_name));
-    TRY(takeover_stage_find(s->kept, s->app_id, private_name, &versions));
+    TRY(takeover_stage_find(s->stored_records, s->app_id, private_name, &versions));
     TRY(read_values(&reading, &versions, &keys));
     ENSURE(keys.count > 0, INVALID);
     TRY(address_of(&keys.at[0], &address));
@@ -260,16 +260,17 @@ static RC settle_cb(void *ctx, const struct takeover_versions *versions) {
                : settle_ordinary(s, versions);
 }
 
-RC takeover_review(struct takeover_kept *kept, struct takeover_findings *out) {
+RC takeover_review(struct takeover_stored_records *stored_records, struct takeover_findings *out) {
     struct takeover_settled settled = { 0 };
-    struct settling s = { .kept = kept, .is_review = true, .out = &settled };
-    TRY(takeover_stage_walk(kept, &s, settle_cb));
+    struct settling s = { .stored_records = stored_records, .is_review = true, .out = &settled };
+    TRY(takeover_stage_walk(stored_records, &s, settle_cb));
     *out = settled.findings;
     return OK;
 }
 
-RC takeover_settle(struct takeover_kept *kept, struct takeover_settled *out, struct status *why) {
-    struct settling s = { .kept = kept, .out = out, .why = why };
+RC takeover_settle(struct takeover_stored_records *stored_records, struct takeover_settled *out,
+                   struct status *why) {
+    struct settling s = { .stored_records = stored_records, .out = out, .why = why };
     *out = (struct takeover_settled){ 0 };
-    return takeover_stage_walk(kept, &s, settle_cb);
+    return takeover_stage_walk(stored_records, &s, settle_cb);
 }

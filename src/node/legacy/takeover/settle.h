@@ -5,7 +5,7 @@
 #pragma once
 
 #include "takeover/findings.h"
-#include "takeover/kept.h"
+#include "takeover/stored_records.h"
 
 struct takeover_settled {
     uint64_t record_count; /* Records written. */
@@ -13,7 +13,8 @@ struct takeover_settled {
 };
 
 /* Reports the findings of takeover_settle() without writing. Returns the errors of takeover_stage_walk. */
-RC takeover_review(struct takeover_kept *kept, struct takeover_findings *out);
+RC takeover_review(struct takeover_stored_records *stored_records, struct takeover_findings *out);
 /* Writes the applications' records, but never over a record or a tombstone. Leaves the staging area unchanged,
- * so a repetition after a failure gives the same result. Also returns the errors of takeover_kept_put. */
-RC takeover_settle(struct takeover_kept *kept, struct takeover_settled *out, struct status *why);
+ * so a repetition after a failure gives the same result. Also returns the errors of takeover_stored_records_put. */
+RC takeover_settle(struct takeover_stored_records *stored_records, struct takeover_settled *out,
+                   struct status *why);

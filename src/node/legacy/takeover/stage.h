@@ -11,8 +11,8 @@
 #pragma once
 
 #include "takeover/findings.h"
-#include "takeover/kept.h"
 #include "takeover/record.h"
+#include "takeover/stored_records.h"
 
 /* Further versions of a wallet key are reported as lost. */
 #define TAKEOVER_WALLET_VERSION_COUNT_MAX 64u
@@ -29,27 +29,28 @@ struct takeover_staged {
     struct takeover_findings findings;
 };
 /* Stages a snapshot. After an error, part of it may be staged, and the next snapshot completes that. Returns the
- * errors of takeover_kept_put and takeover_kept_get. */
-RC takeover_stage_take(struct takeover_kept *kept, const struct takeover_source *source,
-                       struct takeover_staged *out, struct status *why);
+ * errors of takeover_stored_records_put and takeover_stored_records_get. */
+RC takeover_stage_take(struct takeover_stored_records *stored_records,
+                       const struct takeover_source *source, struct takeover_staged *out,
+                       struct status *why);
 
-/* The staged versions of one key, in kept's arena. */
+/* The staged versions of one key, in stored_records->arena. */
 struct takeover_versions {
     uint64_t app_id;
     size_t count;
     struct takeover_record *at;
     struct state_store_entry *names;
 };
-/* Returns the errors of takeover_kept_get. A key that is not staged has count 0. */
-RC takeover_stage_find(struct takeover_kept *kept, uint64_t app_id, struct span key,
-                       struct takeover_versions *out);
-/* Calls visit_cb for each staged key, until it fails. Resets kept's arena before each call. */
-RC takeover_stage_walk(struct takeover_kept *kept, void *ctx,
+/* Returns the errors of takeover_stored_records_get. A key that is not staged has count 0. */
+RC takeover_stage_find(struct takeover_stored_records *stored_records, uint64_t app_id,
+                       struct span key, struct takeover_versions *out);
+/* Calls visit_cb for each staged key, until it fails. Resets stored_records->arena before each call. */
+RC takeover_stage_walk(struct takeover_stored_records *stored_records, void *ctx,
                        RC (*visit_cb)(void *ctx, const struct takeover_versions *versions));
-/* Decrypts a live record's value into kept's arena. INVALID with *reason: the record cannot be migrated. CRYPTO,
+/* Decrypts a live record's value into stored_records->arena. INVALID with *reason: the record cannot be migrated. CRYPTO,
  * NOMEM. */
-RC takeover_stage_open(struct takeover_kept *kept, uint64_t app_id,
+RC takeover_stage_open(struct takeover_stored_records *stored_records, uint64_t app_id,
                        const struct takeover_record *record, struct span *value,
                        enum takeover_reason *reason);
-/* Deletes every entry. Returns the errors of takeover_kept_delete. */
-RC takeover_stage_clear(struct takeover_kept *kept);
+/* Deletes every entry. Returns the errors of takeover_stored_records_delete. */
+RC takeover_stage_clear(struct takeover_stored_records *stored_records);

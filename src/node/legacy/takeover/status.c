@@ -34,8 +34,8 @@ static json_t *member_object(const struct takeover_member *member) {
                      findings_array(&member->findings, false), "note", member->note);
 }
 
-static json_t *loss_object(const struct takeover_book *book) {
-    const struct takeover_loss *loss = &book->loss;
+static json_t *loss_object(const struct takeover_bookkeeping *bookkeeping) {
+    const struct takeover_loss *loss = &bookkeeping->loss;
     char id[HEX_TEXT_BYTES(TAKEOVER_LOSS_ID_BYTES)];
     if (loss->record_count == 0 && loss->node_count == 0) {
         return json_null();
@@ -43,68 +43,72 @@ static json_t *loss_object(const struct takeover_book *book) {
     hex_encode((struct span){ loss->id, sizeof(loss->id) }, id);
     return json_pack("{s:s,s:I,s:I,s:o,s:b}", "id", id, "records", (json_int_t)loss->record_count,
                      "nodes", (json_int_t)loss->node_count, "unmigratable",
-                     findings_array(&book->findings, false), "is_accepted", (int)loss->is_accepted);
+                     findings_array(&bookkeeping->findings, false), "is_accepted",
+                     (int)loss->is_accepted);
 }
 
 /* Returns what keeps the takeover from finishing, other than time and the stop of the old instances; or "". */
-static const char *obstacle_of(const struct takeover_book *book) {
-    if (book->note[0] != '\0') {
-        return book->note;
+static const char *obstacle_of(const struct takeover_bookkeeping *bookkeeping) {
+    if (bookkeeping->note[0] != '\0') {
+        return bookkeeping->note;
     }
-    if (book->count == 0) {
+    if (bookkeeping->count == 0) {
         return "no old node has been found yet";
     }
-    for (size_t i = 0; i < book->count; i++) {
-        if (!book->at[i].is_current && book->at[i].phase != TAKEOVER_LOST) {
+    for (size_t i = 0; i < bookkeeping->count; i++) {
+        if (!bookkeeping->at[i].is_current && bookkeeping->at[i].phase != TAKEOVER_LOST) {
             return "an old node gives no snapshot: see its note";
         }
     }
-    return takeover_loss_is_open(&book->loss)
+    return takeover_loss_is_open(&bookkeeping->loss)
                ? "data would be lost: remove the cause, or have KMSRegistry's owner accept the "
                  "loss with `novakmsctl recovery resume`"
                : "";
 }
 
-/* Returns true while an empty book is normal: the leader waits for the other members before its first round. */
-static bool is_starting(struct takeover *t, const struct takeover_book *book) {
+/* Returns true while an empty bookkeeping is normal: the leader waits for the other members before its first round. */
+static bool is_starting(struct takeover *t, const struct takeover_bookkeeping *bookkeeping) {
     const uint64_t start_ms = t->cfg.patience_ms + 2 * (uint64_t)t->cfg.settle_ms;
     (void)pthread_mutex_lock(&t->mutex);
     const bool is_early = !t->was_under_way || clock_mono_ms() - t->began_at_ms < start_ms;
     (void)pthread_mutex_unlock(&t->mutex);
-    return is_early && book->count == 0 && book->note[0] == '\0';
+    return is_early && bookkeeping->count == 0 && bookkeeping->note[0] == '\0';
 }
 
-static json_t *book_object(struct takeover *t, const struct takeover_book *book,
-                           bool is_under_way) {
-    const char *note = is_under_way ? obstacle_of(book) : "";
+static json_t *bookkeeping_object(struct takeover *t,
+                                  const struct takeover_bookkeeping *bookkeeping,
+                                  bool is_under_way) {
+    const char *note = is_under_way ? obstacle_of(bookkeeping) : "";
     bool is_blocked = note[0] != '\0';
-    if (is_blocked && is_starting(t, book)) {
+    if (is_blocked && is_starting(t, bookkeeping)) {
         note = "waiting for the first snapshots: do not stop an old node yet";
         is_blocked = false;
     }
     json_t *members = json_array();
-    for (size_t i = 0; i < book->count; i++) {
-        if (json_array_append_new(members, member_object(&book->at[i])) != 0) {
+    for (size_t i = 0; i < bookkeeping->count; i++) {
+        if (json_array_append_new(members, member_object(&bookkeeping->at[i])) != 0) {
             json_decref(members);
             return NULL;
         }
     }
     return json_pack("{s:b,s:b,s:s,s:o,s:o,s:o}", "is_under_way", (int)is_under_way, "is_blocked",
                      (int)is_blocked, "note", note, "earlier_nodes", members, "loss",
-                     loss_object(book), "wallet_conflicts", findings_array(&book->findings, true));
+                     loss_object(bookkeeping), "wallet_conflicts",
+                     findings_array(&bookkeeping->findings, true));
 }
 
 json_t *takeover_status(struct takeover *takeover) {
     if (takeover == NULL) {
         return json_null();
     }
-    struct takeover_book *book = calloc(1, sizeof(*book));
-    if (book == NULL) {
+    struct takeover_bookkeeping *bookkeeping = calloc(1, sizeof(*bookkeeping));
+    if (bookkeeping == NULL) {
         return NULL;
     }
-    bool is_under_way = takeover_view(takeover, book);
-    json_t *page =
-        is_under_way || book->count > 0 ? book_object(takeover, book, is_under_way) : json_null();
-    free(book);
+    bool is_under_way = takeover_view(takeover, bookkeeping);
+    json_t *page = is_under_way || bookkeeping->count > 0
+                       ? bookkeeping_object(takeover, bookkeeping, is_under_way)
+                       : json_null();
+    free(bookkeeping);
     return page;
 }

@@ -88,15 +88,15 @@ static void *thread_main(void *arg) {
         if (is_under_way(t, &is_ready) && may_trust_old_nodes(t)) {
             takeover_round(t, is_ready);
         }
-        takeover_read_book(t, is_under_way(t, &is_ready));
+        takeover_read_bookkeeping(t, is_under_way(t, &is_ready));
     }
     return NULL;
 }
 
-bool takeover_view(struct takeover *takeover, struct takeover_book *out) {
+bool takeover_view(struct takeover *takeover, struct takeover_bookkeeping *out) {
     bool is_ready = false;
     (void)pthread_mutex_lock(&takeover->mutex);
-    *out = takeover->book;
+    *out = takeover->bookkeeping;
     bool was_under_way = takeover->was_under_way;
     (void)pthread_mutex_unlock(&takeover->mutex);
     return was_under_way || is_under_way(takeover, &is_ready);
@@ -107,7 +107,7 @@ bool takeover_view(struct takeover *takeover, struct takeover_book *out) {
 bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID_BYTES], char *text,
                    size_t text_bytes) {
     (void)pthread_mutex_lock(&takeover->mutex);
-    const struct takeover_loss loss = takeover->book.loss;
+    const struct takeover_loss loss = takeover->bookkeeping.loss;
     bool is_open = takeover->was_under_way && takeover_loss_is_open(&loss);
     (void)pthread_mutex_unlock(&takeover->mutex);
     memcpy(id, loss.id, sizeof(loss.id));
@@ -119,7 +119,7 @@ bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID
 }
 
 bool takeover_accept(struct takeover *takeover, struct span id) {
-    const struct takeover_loss *loss = &takeover->book.loss;
+    const struct takeover_loss *loss = &takeover->bookkeeping.loss;
     (void)pthread_mutex_lock(&takeover->mutex);
     bool is_accepted =
         takeover->was_under_way && span_equal(id, (struct span){ loss->id, sizeof(loss->id) });

@@ -16,7 +16,7 @@
 #include "cluster/questions.h"
 #include "http/text.h"
 #include "registry/service.h"
-#include "takeover/book.h"
+#include "takeover/bookkeeping.h"
 
 struct takeover; /* Opaque. */
 
@@ -57,7 +57,7 @@ const struct cluster_questions *takeover_questions(const struct takeover *takeov
 void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret);
 
 /* Copies the latest bookkeeping to *out. Returns true if a takeover is under way. */
-bool takeover_view(struct takeover *takeover, struct takeover_book *out);
+bool takeover_view(struct takeover *takeover, struct takeover_bookkeeping *out);
 /* Returns true if the takeover cannot finish until KMSRegistry's owner accepts a loss. Writes its id and a
  * summary. */
 bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID_BYTES], char *text,

@@ -10,7 +10,7 @@
 #include "crypto/eth.h"
 #include "crypto/sha256.h"
 #include "dispatch_fixture.h"
-#include "takeover/book.h"
+#include "takeover/bookkeeping.h"
 #include "takeover/settle.h"
 #include "takeover/stage.h"
 
@@ -19,21 +19,21 @@
 
 struct world {
     struct fixture f;
-    struct takeover_kept kept;
+    struct takeover_stored_records stored_records;
     struct takeover_staged staged;   /* Of the last snapshot. */
     struct takeover_settled settled; /* Of the last settle(). */
 };
 
 static void open_world(struct world *w) {
     fixture_open(&w->f);
-    w->kept = (struct takeover_kept){ .shared = &w->f.shared,
-                                      .keys = w->f.worker.keys,
-                                      .now_unix_ms = FIXTURE_NOW_MS };
-    arena_init(&w->kept.arena, (size_t)1 << 20);
+    w->stored_records = (struct takeover_stored_records){ .shared = &w->f.shared,
+                                                          .keys = w->f.worker.keys,
+                                                          .now_unix_ms = FIXTURE_NOW_MS };
+    arena_init(&w->stored_records.arena, (size_t)1 << 20);
 }
 
 static void close_world(struct world *w) {
-    arena_close(&w->kept.arena);
+    arena_close(&w->stored_records.arena);
     fixture_close(&w->f);
 }
 
@@ -52,7 +52,7 @@ struct version {
 static struct span seal(struct world *w, const char *value, uint8_t *out) {
     uint8_t key[KDF_DATA_KEY_BYTES];
     const struct keys_app *keys = NULL;
-    assert_ok(keys_apps_get(w->kept.keys, APP, &keys));
+    assert_ok(keys_apps_get(w->stored_records.keys, APP, &keys));
     assert_ok(kdf_data_key(&keys->derive, key));
     memset(out, 0, AES_GCM_NONCE_BYTES);
     const struct aes_gcm gcm = { key, out };
@@ -70,7 +70,7 @@ static void take_text(struct world *w, uint64_t node, const char *records) {
     assert_ok(write_span(&text, span_str(records)));
     assert_ok(write_span(&text, SPAN_LIT("]}}")));
     assert_ok(takeover_snapshot_open(writer_span(&text), &source.snapshot));
-    assert_ok(takeover_stage_take(&w->kept, &source, &w->staged, &why));
+    assert_ok(takeover_stage_take(&w->stored_records, &source, &w->staged, &why));
 }
 
 /* Stages a node's snapshot that has one record. */
@@ -92,8 +92,8 @@ static void take(struct world *w, uint64_t node, const struct version *v) {
 static uint64_t settle(struct world *w) {
     struct takeover_findings reviewed;
     struct status why;
-    assert_ok(takeover_review(&w->kept, &reviewed));
-    assert_ok(takeover_settle(&w->kept, &w->settled, &why));
+    assert_ok(takeover_review(&w->stored_records, &reviewed));
+    assert_ok(takeover_settle(&w->stored_records, &w->settled, &why));
     assert_int_equal(reviewed.count, w->settled.findings.count);
     return w->settled.record_count;
 }
@@ -109,13 +109,13 @@ static void assert_finding(const struct takeover_findings *findings, enum takeov
 /* What an application reads; "": nothing. */
 static const char *read_value(struct world *w, const char *key) {
     struct span value = SPAN_EMPTY;
-    arena_reset(&w->kept.arena);
-    struct rc rc = takeover_kept_get(&w->kept, APP, span_str(key), &value);
+    arena_reset(&w->stored_records.arena);
+    struct rc rc = takeover_stored_records_get(&w->stored_records, APP, span_str(key), &value);
     if (rc.err == E_NOT_FOUND) {
         return "";
     }
     assert_ok(rc);
-    char *text = arena_take(&w->kept.arena, value.len + 1);
+    char *text = arena_take(&w->stored_records.arena, value.len + 1);
     assert_non_null(text);
     memcpy(text, value.ptr, value.len);
     text[value.len] = '\0';
@@ -199,15 +199,15 @@ static void test_later_write_stays(void **state) {
     const struct takeover_write late = { .app_id = APP,
                                          .key = SPAN_LIT("k"),
                                          .value = SPAN_LIT("old") };
-    assert_ok(takeover_kept_put(&w.kept, &late, &why));
-    const uint64_t late_hlc = w.kept.last.hlc;
-    w.kept.now_unix_ms +=
+    assert_ok(takeover_stored_records_put(&w.stored_records, &late, &why));
+    const uint64_t late_hlc = w.stored_records.last.hlc;
+    w.stored_records.now_unix_ms +=
         FIXTURE_SKEW_MS; /* The application's node has another writer, and the time. */
     const struct takeover_write own = { .app_id = APP,
                                         .key = SPAN_LIT("k"),
                                         .value = SPAN_LIT("new") };
-    assert_ok(takeover_kept_put(&w.kept, &own, &why));
-    assert_true(w.kept.last.hlc > late_hlc);
+    assert_ok(takeover_stored_records_put(&w.stored_records, &own, &why));
+    assert_true(w.stored_records.last.hlc > late_hlc);
     assert_int_equal(settle(&w), 0);
     assert_string_equal(read_value(&w, "k"), "new");
     close_world(&w);
@@ -221,7 +221,7 @@ static void test_deleted_stays(void **state) {
     const struct version version = { "k", { 1, 0 }, 5, 0, "a" };
     take(&w, 1, &version);
     assert_int_equal(settle(&w), 1);
-    assert_ok(takeover_kept_delete(&w.kept, APP, SPAN_LIT("k")));
+    assert_ok(takeover_stored_records_delete(&w.stored_records, APP, SPAN_LIT("k")));
     const struct version again = { "k", { 2, 0 }, 4, 0, "a" };
     take(&w, 1, &again);
     assert_int_equal(settle(&w), 0);
@@ -278,7 +278,7 @@ static void test_absence_and_expiry(void **state) {
     open_world(&w);
     take(&w, 1, &(struct version){ "k", { 1, 0 }, 5, 0, "a" });
     take(&w, 2, &(struct version){ "brief", { 0, 1 }, 5, 10, "b" });
-    w.kept.now_unix_ms += 10;
+    w.stored_records.now_unix_ms += 10;
     take_text(&w, 2, "");
     assert_false(w.staged.is_changed);
     assert_int_equal(settle(&w), 1);
@@ -437,13 +437,13 @@ static void test_every_record_is_counted(void **state) {
     assert_int_equal(findings.at[findings.count - 1].app_id, 200);
 }
 
-static struct takeover_book book;
+static struct takeover_bookkeeping bookkeeping;
 
 static const struct takeover_loss *write_member(struct world *w, const struct takeover_member *m) {
     struct status why;
-    assert_ok(takeover_book_write(&w->kept, m, &why));
-    assert_ok(takeover_book_read(&w->kept, w->f.master.hash, &book));
-    return &book.loss;
+    assert_ok(takeover_bookkeeping_write(&w->stored_records, m, &why));
+    assert_ok(takeover_bookkeeping_read(&w->stored_records, w->f.master.hash, &bookkeeping));
+    return &bookkeeping.loss;
 }
 
 /* An acceptance covers the report that was signed: it outlasts progress, but not a further loss. */
@@ -456,7 +456,7 @@ static void test_acceptance(void **state) {
     assert_false(takeover_loss_is_open(write_member(&w, &member)));
     takeover_findings_add(&member.findings, APP, TAKEOVER_KEY_LENGTH);
     assert_true(takeover_loss_is_open(write_member(&w, &member)));
-    assert_ok(takeover_book_accept(&w.kept, book.loss.id, &why));
+    assert_ok(takeover_bookkeeping_accept(&w.stored_records, bookkeeping.loss.id, &why));
     member.phase = TAKEOVER_DONE;
     member.record_count = 9;
     assert_false(takeover_loss_is_open(write_member(&w, &member)));
@@ -465,14 +465,14 @@ static void test_acceptance(void **state) {
     member.findings.at[0].app_id--;
     member.phase = TAKEOVER_LOST;
     assert_true(takeover_loss_is_open(write_member(&w, &member)));
-    assert_int_equal(book.loss.node_count, 1);
-    assert_int_equal(book.loss.record_count, 1);
+    assert_int_equal(bookkeeping.loss.node_count, 1);
+    assert_int_equal(bookkeeping.loss.record_count, 1);
     close_world(&w);
 }
 
 /* ---- Crashes and upgrades ---- */
 
-/* Once the book says "settled", a node that sees only some of the versions writes nothing. */
+/* Once the bookkeeping says "settled", a node that sees only some of the versions writes nothing. */
 static void test_settled_once(void **state) {
     (void)state;
     struct world w;
@@ -482,16 +482,16 @@ static void test_settled_once(void **state) {
     open_world(&w);
     take(&w, 1, &(struct version){ "k", { 1, 0 }, 5, 0, "a" });
     (void)write_member(&w, &member);
-    assert_ok(takeover_book_settle(&w.kept, &why));
+    assert_ok(takeover_bookkeeping_settle(&w.stored_records, &why));
     assert_int_equal(settle(&w), 0);
-    assert_ok(takeover_stage_clear(&w.kept));
-    assert_ok(takeover_stage_find(&w.kept, APP, SPAN_LIT("k"), &versions));
+    assert_ok(takeover_stage_clear(&w.stored_records));
+    assert_ok(takeover_stage_find(&w.stored_records, APP, SPAN_LIT("k"), &versions));
     assert_int_equal(versions.count, 0);
-    assert_ok(takeover_book_read(&w.kept, w.f.master.hash, &book));
-    assert_true(book.is_settled && book.count == 1);
-    w.kept.now_unix_ms += UINT64_C(8) * 86400000;
-    assert_ok(takeover_book_read(&w.kept, w.f.master.hash, &book));
-    assert_true(!book.is_settled && book.count == 0);
+    assert_ok(takeover_bookkeeping_read(&w.stored_records, w.f.master.hash, &bookkeeping));
+    assert_true(bookkeeping.is_settled && bookkeeping.count == 1);
+    w.stored_records.now_unix_ms += UINT64_C(8) * 86400000;
+    assert_ok(takeover_bookkeeping_read(&w.stored_records, w.f.master.hash, &bookkeeping));
+    assert_true(!bookkeeping.is_settled && bookkeeping.count == 0);
     close_world(&w);
 }
 
@@ -506,10 +506,10 @@ static void test_entry_of_03c4a16(void **state) {
                                           .key = SPAN_LIT("takeover/0x00"),
                                           .value = { entry, sizeof(entry) } };
     open_world(&w);
-    assert_ok(takeover_kept_put(&w.kept, &write, &why));
-    assert_ok(takeover_book_read(&w.kept, w.f.master.hash, &book));
-    assert_int_equal(book.count, 1);
-    assert_int_equal(book.at[0].phase, TAKEOVER_STOPPED);
+    assert_ok(takeover_stored_records_put(&w.stored_records, &write, &why));
+    assert_ok(takeover_bookkeeping_read(&w.stored_records, w.f.master.hash, &bookkeeping));
+    assert_int_equal(bookkeeping.count, 1);
+    assert_int_equal(bookkeeping.at[0].phase, TAKEOVER_STOPPED);
     close_world(&w);
 }
 
@@ -528,18 +528,19 @@ static void test_no_room(void **state) {
     uint32_t i = 0;
     for (; rc.err == E_OK; i++) {
         fill.key = (struct span){ (const uint8_t *)&i, sizeof(i) };
-        arena_reset(&w.kept.arena);
-        rc = takeover_kept_put(&w.kept, &fill, &why);
+        arena_reset(&w.stored_records.arena);
+        rc = takeover_stored_records_put(&w.stored_records, &fill, &why);
         fill.value.len =
             rc.err == E_OK || fill.value.len == 1 ? fill.value.len : fill.value.len / 2;
         rc = rc.err == E_QUOTA && fill.value.len > 1 ? OK : rc;
     }
     assert_int_equal(rc.err, E_QUOTA);
     assert_true((uint64_t)i * FIXTURE_VALUE_MAX > 2 * fixture_store_cfg().app_bytes_max);
-    assert_err(takeover_settle(&w.kept, &w.settled, &why), QUOTA);
+    assert_err(takeover_settle(&w.stored_records, &w.settled, &why), QUOTA);
     assert_non_null(strstr(why.text, "app 7 exceeds a storage limit"));
     const uint32_t first = 0;
-    assert_ok(takeover_kept_delete(&w.kept, APP, (struct span){ (const uint8_t *)&first, 4 }));
+    assert_ok(takeover_stored_records_delete(&w.stored_records, APP,
+                                             (struct span){ (const uint8_t *)&first, 4 }));
     assert_int_equal(settle(&w), 1);
     free(bytes);
     close_world(&w);

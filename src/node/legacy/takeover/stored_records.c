@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypts, writes, reads and deletes the takeover's records in the replicated store. */
-#include "takeover/kept.h"
+#include "takeover/stored_records.h"
 
 #include <inttypes.h>
 
@@ -8,13 +8,13 @@
 #include "crypto/random.h"
 #include "state/own_records.h"
 
-static RC encrypt_value(struct takeover_kept *kept, const struct takeover_write *write,
-                        struct span *out) {
+static RC encrypt_value(struct takeover_stored_records *stored_records,
+                        const struct takeover_write *write, struct span *out) {
     const struct keys_app *keys = NULL;
-    TRY(keys_apps_get(kept->keys, write->app_id, &keys));
+    TRY(keys_apps_get(stored_records->keys, write->app_id, &keys));
     const struct state_seal seal = { &keys->seal, write->app_id, write->key };
     size_t len = STATE_SEAL_BYTES + write->value.len;
-    uint8_t *ciphertext = arena_take(&kept->arena, len);
+    uint8_t *ciphertext = arena_take(&stored_records->arena, len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     *out = (struct span){ ciphertext, len };
@@ -30,21 +30,21 @@ static RC put(struct store *store, const struct store_write *write, bool is_firs
     return store_put(store, write, written);
 }
 
-RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *write,
-                     struct status *why) {
-    struct state_store *kv = kept->shared->kv;
+RC takeover_stored_records_put(struct takeover_stored_records *stored_records,
+                               const struct takeover_write *write, struct status *why) {
+    struct state_store *kv = stored_records->shared->kv;
     struct store_write to = { .app_id = write->app_id,
                               .key = write->key,
                               .ttl_ms = write->ttl_ms,
-                              .now_unix_ms = kept->now_unix_ms,
+                              .now_unix_ms = stored_records->now_unix_ms,
                               .was_here = true };
     struct store_written written;
-    TRY(encrypt_value(kept, write, &to.ciphertext));
+    TRY(encrypt_value(stored_records, write, &to.ciphertext));
     struct store *store = state_store_lock(kv);
     struct rc rc = put(store, &to, write->is_first, &written);
     state_store_unlock(kv, rc.err == E_OK);
     if (rc.err == E_OK) {
-        kept->last = written.stamp;
+        stored_records->last = written.stamp;
     } else if (written.refusal != STORE_REFUSED_NONE) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
                    "app %" PRIu64 " exceeds a storage limit (%s): raise the limits of all nodes",
@@ -55,20 +55,22 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
     return rc;
 }
 
-RC takeover_kept_delete(struct takeover_kept *kept, uint64_t app_id, struct span key) {
+RC takeover_stored_records_delete(struct takeover_stored_records *stored_records, uint64_t app_id,
+                                  struct span key) {
     const struct store_write write = { .app_id = app_id,
                                        .key = key,
-                                       .now_unix_ms = kept->now_unix_ms };
+                                       .now_unix_ms = stored_records->now_unix_ms };
     struct store_written written = { 0 };
-    TRY(state_store_delete(kept->shared->kv, &write, &written));
-    kept->last = written.stamp;
+    TRY(state_store_delete(stored_records->shared->kv, &write, &written));
+    stored_records->last = written.stamp;
     return OK;
 }
 
-RC takeover_kept_get(struct takeover_kept *kept, uint64_t app_id, struct span key,
-                     struct span *value) {
+RC takeover_stored_records_get(struct takeover_stored_records *stored_records, uint64_t app_id,
+                               struct span key, struct span *value) {
     const struct keys_app *keys = NULL;
-    TRY(keys_apps_get(kept->keys, app_id, &keys));
+    TRY(keys_apps_get(stored_records->keys, app_id, &keys));
     const struct state_seal seal = { &keys->seal, app_id, key };
-    return state_own_read(kept->shared->kv, &seal, kept->now_unix_ms, &kept->arena, value);
+    return state_own_read(stored_records->shared->kv, &seal, stored_records->now_unix_ms,
+                          &stored_records->arena, value);
 }

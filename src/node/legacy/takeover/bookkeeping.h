@@ -5,8 +5,8 @@
 #pragma once
 
 #include "takeover/findings.h"
-#include "takeover/kept.h"
 #include "takeover/progress.h"
+#include "takeover/stored_records.h"
 
 #define TAKEOVER_MEMBER_COUNT_MAX 64
 #define TAKEOVER_NOTE_BYTES 256
@@ -38,7 +38,7 @@ static inline bool takeover_loss_is_open(const struct takeover_loss *loss) {
 }
 
 /* About 150 KiB: keep it on the heap. */
-struct takeover_book {
+struct takeover_bookkeeping {
     size_t count;
     struct takeover_member at[TAKEOVER_MEMBER_COUNT_MAX];
     char note[TAKEOVER_NOTE_BYTES];    /* Another reason why it cannot finish; may be empty. */
@@ -47,25 +47,28 @@ struct takeover_book {
     bool is_settled; /* Applications have their records; only the cleanup is left. */
 };
 
-/* Resets kept's arena. secret_hash ties the loss id to this cluster's secret. Fails if any entry cannot be read:
+/* Resets stored_records->arena. secret_hash ties the loss id to this cluster's secret. Fails if any entry cannot be read:
  * MALFORMED, TRUNCATED, TOO_BIG, BAD_AUTH, CRYPTO, NOMEM. */
-RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[static KEYS_HASH_BYTES],
-                      struct takeover_book *out);
+RC takeover_bookkeeping_read(struct takeover_stored_records *stored_records,
+                             const uint8_t secret_hash[static KEYS_HASH_BYTES],
+                             struct takeover_bookkeeping *out);
 
 /* Returns the current value of is_settled. */
-bool takeover_book_is_settled(const struct takeover_kept *kept);
+bool takeover_bookkeeping_is_settled(const struct takeover_stored_records *stored_records);
 
-/* The following functions reset kept's arena, write only what has changed, and return the errors of
- * takeover_kept_put and takeover_kept_delete. */
+/* The following functions reset stored_records->arena, write only what has changed, and return the errors of
+ * takeover_stored_records_put and takeover_stored_records_delete. */
 
-RC takeover_book_write(struct takeover_kept *kept, const struct takeover_member *member,
-                       struct status *why);
+RC takeover_bookkeeping_write(struct takeover_stored_records *stored_records,
+                              const struct takeover_member *member, struct status *why);
 /* Removes an instance that turned out not to be an old node. */
-RC takeover_book_remove(struct takeover_kept *kept, const struct wallet *wallet);
-RC takeover_book_note(struct takeover_kept *kept, const char *note, struct status *why);
-RC takeover_book_findings(struct takeover_kept *kept, const struct takeover_findings *findings,
-                          struct status *why);
-RC takeover_book_accept(struct takeover_kept *kept, const uint8_t id[static TAKEOVER_LOSS_ID_BYTES],
-                        struct status *why);
-/* Sets is_settled, and makes the whole book expire in 7 days. */
-RC takeover_book_settle(struct takeover_kept *kept, struct status *why);
+RC takeover_bookkeeping_remove(struct takeover_stored_records *stored_records,
+                               const struct wallet *wallet);
+RC takeover_bookkeeping_note(struct takeover_stored_records *stored_records, const char *note,
+                             struct status *why);
+RC takeover_bookkeeping_findings(struct takeover_stored_records *stored_records,
+                                 const struct takeover_findings *findings, struct status *why);
+RC takeover_bookkeeping_accept(struct takeover_stored_records *stored_records,
+                               const uint8_t id[static TAKEOVER_LOSS_ID_BYTES], struct status *why);
+/* Sets is_settled, and makes the whole bookkeeping expire in 7 days. */
+RC takeover_bookkeeping_settle(struct takeover_stored_records *stored_records, struct status *why);

@@ -5,7 +5,7 @@
 
 #include "dispatch/call.h"
 
-struct takeover_kept {
+struct takeover_stored_records {
     const struct state_shared *shared; /* Borrowed, like keys. */
     struct keys_apps *keys;
     struct arena arena; /* Holds the returned values. */
@@ -25,10 +25,11 @@ struct takeover_write {
 };
 /* Writes regardless of the app's quota, as a restore does. Returns the errors of store_put, with a message;
  * EXISTS if is_first does not hold; CRYPTO, NOMEM. */
-RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *write,
-                     struct status *why);
-/* Decrypts the key's value into kept's arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
-RC takeover_kept_get(struct takeover_kept *kept, uint64_t app_id, struct span key,
-                     struct span *value);
+RC takeover_stored_records_put(struct takeover_stored_records *stored_records,
+                               const struct takeover_write *write, struct status *why);
+/* Decrypts the key's value into stored_records->arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
+RC takeover_stored_records_get(struct takeover_stored_records *stored_records, uint64_t app_id,
+                               struct span key, struct span *value);
 /* Deletes the key. Returns the errors of store_delete. */
-RC takeover_kept_delete(struct takeover_kept *kept, uint64_t app_id, struct span key);
+RC takeover_stored_records_delete(struct takeover_stored_records *stored_records, uint64_t app_id,
+                                  struct span key);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the takeover's bookkeeping as records in the cluster's own namespace, and computes the
  * data loss that the owner is asked to accept. */
-#include "takeover/book.h"
+#include "takeover/bookkeeping.h"
 
 #include <stdio.h>
 
@@ -95,7 +95,7 @@ static RC read_entry(struct span entry, struct takeover_member *out) {
 
 /* ---- The loss ---- */
 
-/* Adds one part of the report to the totals and to the digest. member is NULL for the book's own findings. */
+/* Adds one part of the report to the totals and to the digest. member is NULL for the bookkeeping's own findings. */
 static RC add_loss(const struct takeover_member *member, const struct takeover_findings *findings,
                    uint8_t digest[static SHA256_BYTES], struct takeover_loss *out) {
     uint8_t bytes[SHA256_BYTES + WALLET_BYTES + 1 + TAKEOVER_FINDINGS_BYTES_MAX];
@@ -117,15 +117,15 @@ static RC add_loss(const struct takeover_member *member, const struct takeover_f
     return sha256(writer_span(&w), digest);
 }
 
-static RC find_loss(struct takeover_book *book, const uint8_t secret_hash[static KEYS_HASH_BYTES],
-                    struct span accepted) {
-    struct takeover_loss *loss = &book->loss;
+static RC find_loss(struct takeover_bookkeeping *bookkeeping,
+                    const uint8_t secret_hash[static KEYS_HASH_BYTES], struct span accepted) {
+    struct takeover_loss *loss = &bookkeeping->loss;
     uint8_t digest[SHA256_BYTES];
     TRY(sha256((struct span){ secret_hash, KEYS_HASH_BYTES }, digest));
-    for (size_t i = 0; i < book->count; i++) {
-        TRY(add_loss(&book->at[i], &book->at[i].findings, digest, loss));
+    for (size_t i = 0; i < bookkeeping->count; i++) {
+        TRY(add_loss(&bookkeeping->at[i], &bookkeeping->at[i].findings, digest, loss));
     }
-    TRY(add_loss(NULL, &book->findings, digest, loss));
+    TRY(add_loss(NULL, &bookkeeping->findings, digest, loss));
     memcpy(loss->id, digest, sizeof(loss->id));
     loss->is_accepted = span_equal(accepted, (struct span){ loss->id, sizeof(loss->id) });
     return OK;
@@ -133,16 +133,16 @@ static RC find_loss(struct takeover_book *book, const uint8_t secret_hash[static
 
 /* ---- Reading ---- */
 
-static RC list_keys(struct takeover_kept *kept, struct state_store_page *out) {
+static RC list_keys(struct takeover_stored_records *stored_records, struct state_store_page *out) {
     const struct state_store_range range = { .app_id = AUTH_APP_ID_CLUSTER,
                                              .prefix = SPAN_LIT(PREFIX),
-                                             .now_unix_ms = kept->now_unix_ms,
+                                             .now_unix_ms = stored_records->now_unix_ms,
                                              .limit = KEY_COUNT_MAX + 1 };
-    arena_reset(&kept->arena);
-    return state_store_list(kept->shared->kv, &range, &kept->arena, out);
+    arena_reset(&stored_records->arena);
+    return state_store_list(stored_records->shared->kv, &range, &stored_records->arena, out);
 }
 
-static RC read_one(struct span key, struct span value, struct takeover_book *out) {
+static RC read_one(struct span key, struct span value, struct takeover_bookkeeping *out) {
     if (span_equal(key, SPAN_LIT(NOTE_KEY))) {
         return span_copy(value, (uint8_t *)out->note, sizeof(out->note) - 1);
     }
@@ -159,43 +159,44 @@ static RC read_one(struct span key, struct span value, struct takeover_book *out
     return OK;
 }
 
-RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[static KEYS_HASH_BYTES],
-                      struct takeover_book *out) {
+RC takeover_bookkeeping_read(struct takeover_stored_records *stored_records,
+                             const uint8_t secret_hash[static KEYS_HASH_BYTES],
+                             struct takeover_bookkeeping *out) {
     struct state_store_page page;
     struct span accepted = SPAN_EMPTY;
     memset(out, 0, sizeof(*out));
-    TRY(list_keys(kept, &page));
+    TRY(list_keys(stored_records, &page));
     for (uint32_t i = 0; i < page.count; i++) {
         const struct span key = { page.entries[i].key, page.entries[i].key_len };
         struct span value = SPAN_EMPTY;
-        TRY(takeover_kept_get(kept, AUTH_APP_ID_CLUSTER, key, &value));
+        TRY(takeover_stored_records_get(stored_records, AUTH_APP_ID_CLUSTER, key, &value));
         TRY(read_one(key, value, out));
         accepted = span_equal(key, SPAN_LIT(ACCEPTED_KEY)) ? value : accepted;
     }
     return find_loss(out, secret_hash, accepted);
 }
 
-bool takeover_book_is_settled(const struct takeover_kept *kept) {
-    return state_store_holds(kept->shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(SETTLED_KEY),
-                             kept->now_unix_ms);
+bool takeover_bookkeeping_is_settled(const struct takeover_stored_records *stored_records) {
+    return state_store_holds(stored_records->shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(SETTLED_KEY),
+                             stored_records->now_unix_ms);
 }
 
 /* ---- Writing ---- */
 
 /* An empty value deletes the key. */
-static RC update(struct takeover_kept *kept, struct span key, struct span value,
+static RC update(struct takeover_stored_records *stored_records, struct span key, struct span value,
                  struct status *why) {
     const struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                           .key = key,
                                           .value = value };
     struct span stored = SPAN_EMPTY;
-    arena_reset(&kept->arena);
-    struct rc rc = takeover_kept_get(kept, write.app_id, key, &stored);
+    arena_reset(&stored_records->arena);
+    struct rc rc = takeover_stored_records_get(stored_records, write.app_id, key, &stored);
     if ((rc.err == E_OK || rc.err == E_NOT_FOUND) && span_equal(stored, value)) {
         return OK;
     }
-    return value.len == 0 ? takeover_kept_delete(kept, write.app_id, key)
-                          : takeover_kept_put(kept, &write, why);
+    return value.len == 0 ? takeover_stored_records_delete(stored_records, write.app_id, key)
+                          : takeover_stored_records_put(stored_records, &write, why);
 }
 
 static struct span member_key(const struct wallet *wallet, char key[static KEY_BYTES]) {
@@ -204,50 +205,54 @@ static struct span member_key(const struct wallet *wallet, char key[static KEY_B
     return span_str(key);
 }
 
-RC takeover_book_write(struct takeover_kept *kept, const struct takeover_member *member,
-                       struct status *why) {
+RC takeover_bookkeeping_write(struct takeover_stored_records *stored_records,
+                              const struct takeover_member *member, struct status *why) {
     char key[KEY_BYTES];
     uint8_t entry[ENTRY_BYTES];
     struct writer w = { entry, 0, sizeof(entry) };
     TRY(write_entry(member, &w));
-    return update(kept, member_key(&member->instance.wallet, key), writer_span(&w), why);
+    return update(stored_records, member_key(&member->instance.wallet, key), writer_span(&w), why);
 }
 
-RC takeover_book_remove(struct takeover_kept *kept, const struct wallet *wallet) {
+RC takeover_bookkeeping_remove(struct takeover_stored_records *stored_records,
+                               const struct wallet *wallet) {
     char key[KEY_BYTES];
     struct status why;
-    return update(kept, member_key(wallet, key), SPAN_EMPTY, &why);
+    return update(stored_records, member_key(wallet, key), SPAN_EMPTY, &why);
 }
 
-RC takeover_book_note(struct takeover_kept *kept, const char *note, struct status *why) {
-    return update(kept, SPAN_LIT(NOTE_KEY), span_str(note), why);
+RC takeover_bookkeeping_note(struct takeover_stored_records *stored_records, const char *note,
+                             struct status *why) {
+    return update(stored_records, SPAN_LIT(NOTE_KEY), span_str(note), why);
 }
 
-RC takeover_book_findings(struct takeover_kept *kept, const struct takeover_findings *findings,
-                          struct status *why) {
+RC takeover_bookkeeping_findings(struct takeover_stored_records *stored_records,
+                                 const struct takeover_findings *findings, struct status *why) {
     uint8_t bytes[TAKEOVER_FINDINGS_BYTES_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
     TRY(takeover_findings_write(findings, &w));
-    return update(kept, SPAN_LIT(FINDINGS_KEY), writer_span(&w), why);
+    return update(stored_records, SPAN_LIT(FINDINGS_KEY), writer_span(&w), why);
 }
 
-RC takeover_book_accept(struct takeover_kept *kept, const uint8_t id[static TAKEOVER_LOSS_ID_BYTES],
-                        struct status *why) {
-    return update(kept, SPAN_LIT(ACCEPTED_KEY), (struct span){ id, TAKEOVER_LOSS_ID_BYTES }, why);
+RC takeover_bookkeeping_accept(struct takeover_stored_records *stored_records,
+                               const uint8_t id[static TAKEOVER_LOSS_ID_BYTES],
+                               struct status *why) {
+    return update(stored_records, SPAN_LIT(ACCEPTED_KEY),
+                  (struct span){ id, TAKEOVER_LOSS_ID_BYTES }, why);
 }
 
-RC takeover_book_settle(struct takeover_kept *kept, struct status *why) {
+RC takeover_bookkeeping_settle(struct takeover_stored_records *stored_records, struct status *why) {
     struct state_store_page page;
     struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                     .key = SPAN_LIT(SETTLED_KEY),
                                     .value = SPAN_LIT("1"),
                                     .ttl_ms = KEEP_MS };
-    TRY(list_keys(kept, &page));
-    TRY(takeover_kept_put(kept, &write, why));
+    TRY(list_keys(stored_records, &page));
+    TRY(takeover_stored_records_put(stored_records, &write, why));
     for (uint32_t i = 0; i < page.count; i++) {
         write.key = (struct span){ page.entries[i].key, page.entries[i].key_len };
-        TRY(takeover_kept_get(kept, write.app_id, write.key, &write.value));
-        TRY(takeover_kept_put(kept, &write, why));
+        TRY(takeover_stored_records_get(stored_records, write.app_id, write.key, &write.value));
+        TRY(takeover_stored_records_put(stored_records, &write, why));
     }
     return OK;
 }
