@@ -250,5 +250,5 @@ foreach(test carried plain_port plain_upgrade server tunnel upgrade)
   target_link_options(test_${test} PRIVATE -Wl,--wrap=send) # short_send.h
 endforeach()
 nova_test(core/bootstrap/bootstrap MODULES bootstrap)
-nova_test(core/bootstrap/bootstrap_kept MODULES bootstrap)
+nova_test(core/bootstrap/bootstrap_former_secrets MODULES bootstrap)
 nova_test(core/bootstrap/bootstrap_walk MODULES bootstrap)

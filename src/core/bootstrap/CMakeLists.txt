@@ -1,3 +1,3 @@
 nova_module(bootstrap
-  SOURCES bootstrap.c facts.c goal.c kept.c peers.c
+  SOURCES bootstrap.c facts.c goal.c former_secrets.c peers.c
   MODULES adoption base)

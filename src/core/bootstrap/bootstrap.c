@@ -119,7 +119,7 @@ void bootstrap_step(struct bootstrap *b, const struct bootstrap_event *event,
     if (event->doubts_membership) {
         task_hasten(b, BOOTSTRAP_MEMBERSHIP);
     }
-    kept_follow(b, out);
+    former_secrets_follow(b, out);
     goal_pursue(b, out);
     bootstrap_check(b);
 }

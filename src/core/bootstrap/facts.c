@@ -126,18 +126,18 @@ static bool is_to_be_held(const struct bootstrap *b, enum bootstrap_task from,
     if (from == BOOTSTRAP_GENERATE) {
         return bootstrap_hash_is_zero(&b->held) && b->state == BOOTSTRAP_GENERATING;
     }
-    return facts_allow_use(b, hash) && kept_has_space(b);
+    return facts_allow_use(b, hash) && former_secrets_has_space(b);
 }
 
 static void take_secret(struct bootstrap *b, enum bootstrap_task from,
                         const struct bootstrap_hash *hash, struct bootstrap_actions *out) {
     bool is_other = !bootstrap_hash_is_zero(hash) && !bootstrap_hash_equal(hash, &b->held);
     if (is_other && is_to_be_held(b, from, hash)) {
-        kept_replace_held(b, (struct bootstrap_action){ .kind = BOOTSTRAP_ADOPT, .hash = *hash },
-                          out);
+        former_secrets_replace_held(
+            b, (struct bootstrap_action){ .kind = BOOTSTRAP_ADOPT, .hash = *hash }, out);
         b->is_own = from == BOOTSTRAP_GENERATE;
-    } else if (is_other && from == BOOTSTRAP_FETCH && kept_wants(b, hash)) {
-        kept_take_next(b, hash, out);
+    } else if (is_other && from == BOOTSTRAP_FETCH && former_secrets_wants(b, hash)) {
+        former_secrets_take_next(b, hash, out);
     } else {
         out->at[out->count++] =
             (struct bootstrap_action){ .kind = BOOTSTRAP_DISCARD, .hash = *hash };

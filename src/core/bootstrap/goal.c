@@ -38,7 +38,7 @@ static enum bootstrap_state as_newcomer(const struct bootstrap *b) {
 }
 
 static enum bootstrap_state without_hash(const struct bootstrap *b) {
-    const struct bootstrap_hash *proposal = kept_proposal(b);
+    const struct bootstrap_hash *proposal = former_secrets_proposal(b);
     bool is_holder = !bootstrap_hash_is_zero(&b->held);
     if (!bootstrap_hash_is_zero(&b->hashes.latest)) {
         return BOOTSTRAP_WAITING;
@@ -119,7 +119,7 @@ static void poll(struct bootstrap *b, struct bootstrap_action action,
 }
 
 static void submit(struct bootstrap *b, struct bootstrap_actions *out) {
-    const struct bootstrap_hash hash = *kept_proposal(b);
+    const struct bootstrap_hash hash = *former_secrets_proposal(b);
     bool has_tx = b->has_tx && bootstrap_hash_equal(&hash, &b->tx_hash);
     struct bootstrap_action send = { .task = BOOTSTRAP_SEND_TX,
                                      .hash = hash,
@@ -141,7 +141,7 @@ static void submit(struct bootstrap *b, struct bootstrap_actions *out) {
 /* Fetches the secret whose hash another member is about to set, so that the secret survives that
  * member. */
 static void fetch_ahead(struct bootstrap *b, struct bootstrap_actions *out) {
-    if (kept_wants(b, &b->peers.offer)) {
+    if (former_secrets_wants(b, &b->peers.offer)) {
         task_hasten(b, BOOTSTRAP_FETCH);
         start(b, (struct bootstrap_action){ .task = BOOTSTRAP_FETCH, .hash = b->peers.offer }, out);
     }
@@ -176,7 +176,7 @@ static void act(struct bootstrap *b, struct bootstrap_actions *out) {
         submit(b, out);
         break;
     case BOOTSTRAP_FETCHING:
-        if (!kept_has_space(b)) {
+        if (!former_secrets_has_space(b)) {
             break;
         }
         task_hasten(b, BOOTSTRAP_FETCH);
@@ -249,7 +249,7 @@ static const char *text_of(const struct bootstrap *b) {
     if (b->state == BOOTSTRAP_WAITING && bootstrap_hash_is_zero(&b->hashes.latest)) {
         return "waiting for the member that holds a master secret to set its hash on chain";
     }
-    if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
+    if (b->state == BOOTSTRAP_FETCHING && !former_secrets_has_space(b)) {
         return "the hash on chain names another master secret";
     }
     if (b->state == BOOTSTRAP_FETCHING && b->is_lost) {
@@ -265,7 +265,7 @@ static void explain(const struct bootstrap *b, struct status *more) {
     const char *text = b->state == BOOTSTRAP_NOT_MEMBER ? b->verdict
                        : task < BOOTSTRAP_TASK_COUNT    ? b->tasks[task].failure
                                                         : "";
-    if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
+    if (b->state == BOOTSTRAP_FETCHING && !former_secrets_has_space(b)) {
         text = b->cfg.requires_approval
                    ? "with approval on, a node keeps its secret. If that is the cluster's, do not "
                      "stop this node, and have KMSRegistry's owner reset the hash"

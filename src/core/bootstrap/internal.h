@@ -13,21 +13,21 @@ bool facts_are_fresh(const struct bootstrap *b, bool has, uint64_t as_of_ms);
 bool facts_allow_use(const struct bootstrap *b, const struct bootstrap_hash *hash);
 
 /* Replaces the held secret. action is ADOPT or RESTORE. */
-void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
-                       struct bootstrap_actions *out);
+void former_secrets_replace_held(struct bootstrap *b, struct bootstrap_action action,
+                                 struct bootstrap_actions *out);
 /* Returns true if the held secret can be replaced: either it may be wiped, or there is space to
  * keep it. */
-bool kept_has_space(const struct bootstrap *b);
+bool former_secrets_has_space(const struct bootstrap *b);
 /* Returns true if the secret with this hash should be fetched before the hash is on chain. */
-bool kept_wants(const struct bootstrap *b, const struct bootstrap_hash *hash);
-/* Keeps the pending secret as next. kept_wants must be true for it. */
-void kept_take_next(struct bootstrap *b, const struct bootstrap_hash *hash,
-                    struct bootstrap_actions *out);
+bool former_secrets_wants(const struct bootstrap *b, const struct bootstrap_hash *hash);
+/* Keeps the pending secret as next. former_secrets_wants must be true for it. */
+void former_secrets_take_next(struct bootstrap *b, const struct bootstrap_hash *hash,
+                              struct bootstrap_actions *out);
 /* Follows the confirmed hash: restores a kept secret that matches it, and forgets next if
  * another secret won. */
-void kept_follow(struct bootstrap *b, struct bootstrap_actions *out);
+void former_secrets_follow(struct bootstrap *b, struct bootstrap_actions *out);
 /* Returns the hash that this node would submit, which is zero if it has no secret. */
-const struct bootstrap_hash *kept_proposal(const struct bootstrap *b);
+const struct bootstrap_hash *former_secrets_proposal(const struct bootstrap *b);
 
 /* Finds the first unmet requirement, sets the state and the reason, and starts the tasks that
  * are due. */

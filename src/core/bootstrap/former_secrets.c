@@ -27,13 +27,13 @@ static bool has(const struct bootstrap *b, const struct bootstrap_hash *hash) {
            find_former(b, hash) < b->former_count;
 }
 
-bool kept_has_space(const struct bootstrap *b) {
+bool former_secrets_has_space(const struct bootstrap *b) {
     return !b->was_set ||
            (!b->cfg.requires_approval && b->former_count < BOOTSTRAP_FORMER_COUNT_MAX);
 }
 
-void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
-                       struct bootstrap_actions *out) {
+void former_secrets_replace_held(struct bootstrap *b, struct bootstrap_action action,
+                                 struct bootstrap_actions *out) {
     action.keeps_held = b->was_set;
     if (b->was_set) {
         ASSERT(b->former_count < BOOTSTRAP_FORMER_COUNT_MAX);
@@ -50,9 +50,9 @@ void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
     push(out, action);
 }
 
-bool kept_wants(const struct bootstrap *b, const struct bootstrap_hash *hash) {
-    return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) && kept_has_space(b) &&
-           bootstrap_hash_is_zero(&b->hashes.latest) &&
+bool former_secrets_wants(const struct bootstrap *b, const struct bootstrap_hash *hash) {
+    return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) &&
+           former_secrets_has_space(b) && bootstrap_hash_is_zero(&b->hashes.latest) &&
            bootstrap_hash_is_zero(&b->hashes.confirmed) && !bootstrap_hash_is_zero(hash) &&
            bootstrap_hash_equal(hash, &b->peers.offer) && !has(b, hash);
 }
@@ -64,8 +64,8 @@ static void forget_next(struct bootstrap *b, struct bootstrap_actions *out) {
     }
 }
 
-void kept_take_next(struct bootstrap *b, const struct bootstrap_hash *hash,
-                    struct bootstrap_actions *out) {
+void former_secrets_take_next(struct bootstrap *b, const struct bootstrap_hash *hash,
+                              struct bootstrap_actions *out) {
     forget_next(b, out);
     b->next = *hash;
     b->is_next_former = b->peers.is_former;
@@ -76,7 +76,8 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
     const struct bootstrap_hash hash = b->former[at];
     b->former_count--;
     memmove(&b->former[at], &b->former[at + 1], (b->former_count - at) * sizeof(hash));
-    kept_replace_held(b, (struct bootstrap_action){ .kind = BOOTSTRAP_RESTORE, .hash = hash }, out);
+    former_secrets_replace_held(
+        b, (struct bootstrap_action){ .kind = BOOTSTRAP_RESTORE, .hash = hash }, out);
 }
 
 /* next is only a fallback for when no member supplies the secret. Fetching the secret again
@@ -84,10 +85,10 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
  * (src/core/replica/PROOF.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
     return facts_allow_use(b, &b->next) && b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES &&
-           kept_has_space(b);
+           former_secrets_has_space(b);
 }
 
-void kept_follow(struct bootstrap *b, struct bootstrap_actions *out) {
+void former_secrets_follow(struct bootstrap *b, struct bootstrap_actions *out) {
     const struct bootstrap_hash confirmed = b->hashes.confirmed;
     if (!facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) ||
         bootstrap_hash_is_zero(&confirmed)) {
@@ -99,7 +100,7 @@ void kept_follow(struct bootstrap *b, struct bootstrap_actions *out) {
         restore_former(b, at, out);
     } else if (!is_held && is_next_due(b)) {
         b->next = (struct bootstrap_hash){ 0 };
-        kept_replace_held(
+        former_secrets_replace_held(
             b, (struct bootstrap_action){ .kind = BOOTSTRAP_RESTORE, .hash = confirmed }, out);
     }
     is_held = bootstrap_hash_equal(&confirmed, &b->held);
@@ -109,7 +110,7 @@ void kept_follow(struct bootstrap *b, struct bootstrap_actions *out) {
     }
 }
 
-const struct bootstrap_hash *kept_proposal(const struct bootstrap *b) {
+const struct bootstrap_hash *former_secrets_proposal(const struct bootstrap *b) {
     if (b->former_count > 0) {
         return &b->former[0];
     }

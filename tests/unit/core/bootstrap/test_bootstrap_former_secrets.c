@@ -225,5 +225,5 @@ int main(void) {
         cmocka_unit_test(test_with_approval_a_node_keeps_its_secret),
         cmocka_unit_test(test_no_former_secret_gives_way_to_another),
     };
-    return cmocka_run_group_tests_name("bootstrap_kept", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("bootstrap_former_secrets", tests, NULL, NULL);
 }
