@@ -19,7 +19,7 @@ static void call_free(struct client_call *call) {
 }
 
 /* Hands the result to the program. */
-static void tell(struct client_call *call, struct novakms_result *result) {
+static void deliver(struct client_call *call, struct novakms_result *result) {
     struct novakms *client = call->client;
     DL_DELETE(client->calls, call);
     client->told_count++;
@@ -55,7 +55,7 @@ void client_tell_ready(struct novakms *client) {
         if (call == NULL) {
             return;
         }
-        tell(call, call->ready);
+        deliver(call, call->ready);
     }
 }
 
@@ -257,10 +257,10 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     note_failure(call, &failed, outcome);
     if (call->is_cancelled) { /* Possibly between the failure and its delivery. */
         status_set(&call->failure.status, STATUS_CANCELLED, "the call was cancelled");
-        tell(call, read_failure(call, &call->failure));
+        deliver(call, read_failure(call, &call->failure));
     } else if (choose_next(call, next, client_try_is_rejection(&failed))) {
         if (attempt(call, &why).err != E_OK) {
-            tell(call, failed_result(call, &why));
+            deliver(call, failed_result(call, &why));
         }
     } else if (should_read_list(call, next)) {
         call->has_waited = true;
@@ -271,7 +271,7 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
         forget_failures(call);
         admit(call);
     } else {
-        tell(call, last_failure(call));
+        deliver(call, last_failure(call));
     }
 }
 
@@ -309,7 +309,7 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
     if (message == NULL) {
         on_failure(call, outcome);
     } else {
-        tell(call, call->is_hooked ? read_checked(call, message) : read_answer(call, message));
+        deliver(call, call->is_hooked ? read_checked(call, message) : read_answer(call, message));
     }
 }
 

@@ -42,8 +42,8 @@ static bool goes_before(const Novakms__V1__Stamp *given, const struct novakms_st
     return client_stamp_compare(&stamp, own) > 0;
 }
 
-static void show(struct client_call *call, size_t offset, struct client_shown *shown,
-                 const struct novakms_stamp *stamp) {
+static void attach_stamp(struct client_call *call, size_t offset, struct client_shown *shown,
+                         const struct novakms_stamp *stamp) {
     Novakms__V1__Stamp **field = stamp_field(call, offset);
     if (shown->given != NULL && goes_before(shown->given, stamp)) {
         shown->stamp = (struct novakms_stamp){ 0 };
@@ -59,8 +59,8 @@ static void show(struct client_call *call, size_t offset, struct client_shown *s
 
 void client_order_show(struct client_call *call) {
     if (call->op.seen_offset != 0) {
-        show(call, call->op.seen_offset, &call->seen, &call->client->seen);
-        show(call, call->op.wrote_offset, &call->wrote, &call->client->wrote);
+        attach_stamp(call, call->op.seen_offset, &call->seen, &call->client->seen);
+        attach_stamp(call, call->op.wrote_offset, &call->wrote, &call->client->wrote);
     }
 }
 
