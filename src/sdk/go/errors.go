@@ -100,7 +100,7 @@ func newError(code codes.Code, message string, wrote bool) *Error {
 // explainOldRelease is for the errors of calls that release 0.3.0 lacks. It accepts nil.
 func explainOldRelease(err error) error {
 	if failure, ok := err.(*Error); ok && failure.Code == codes.Unimplemented {
-		failure.Message = "Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and " +
+		failure.Message = "Schnorr signatures and MACs need 0.4.0 or later: upgrade novakms-agent and " +
 			"every node (" + failure.Message + ")"
 	}
 	return err

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Signs, encrypts and decrypts with the enclave's keys: a blocking wrapper around odyn/pool.h.
+/* Signs, encrypts and decrypts with the enclave's keys: a blocking wrapper around odyn_pool/pool.h.
  * Open a new one for each exchange with an old node, because the enclave's wallet and key may
  * have changed. One owner thread. */
 #pragma once
@@ -20,7 +20,7 @@ struct takeover_enclave_cfg {
     size_t plain_bytes_max; /* The largest plaintext to decrypt. */
 };
 /* Connects to Odyn and fetches the enclave's wallet and key. The caller owns *out; it is NULL on error.
- * This function and the three jobs below return CLOSED once stop is set, or an error of odyn/pool.h. */
+ * This function and the three jobs below return CLOSED once stop is set, or an error of odyn_pool/pool.h. */
 RC takeover_enclave_open(struct takeover_enclave **out, const struct takeover_enclave_cfg *cfg,
                          struct status *why);
 /* Frees *enclave and sets it to NULL. Accepts NULL. */

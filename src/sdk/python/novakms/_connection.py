@@ -37,7 +37,7 @@ def too_large(size: int) -> Error:
 def refusal(call: Call[Any], code: int, message: str, details: ErrorDetails) -> Error:
     """The error for a status that the agent sent."""
     if code == Code.UNIMPLEMENTED and call.method in _AFTER_0_3:
-        message = ("Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and "
+        message = ("Schnorr signatures and MACs need 0.4.0 or later: upgrade novakms-agent and "
                    f"every node ({message})")
     error = error_of(code, message, compares_version=call.compares_version)
     error.reason = _REASONS.get(details.reason, "")

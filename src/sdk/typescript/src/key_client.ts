@@ -123,7 +123,7 @@ function explainOldRelease(error: unknown): never {
   if (!(error instanceof KmsError && error.code === "UNIMPLEMENTED")) throw error;
   throw new KmsError(
     "UNIMPLEMENTED",
-    `Schnorr signatures and MACs need a version after 0.3.0: upgrade novakms-agent and every node (${error.message})`,
+    `Schnorr signatures and MACs need 0.4.0 or later: upgrade novakms-agent and every node (${error.message})`,
   );
 }
 

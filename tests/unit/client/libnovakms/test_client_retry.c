@@ -202,6 +202,17 @@ static void test_unreachable_node_beside_an_untrusted_server_is_retryable(void *
     }
 }
 
+static void test_lost_connection_hides_no_untrusted_server(void **state) {
+    (void)state;
+    struct world *w = open_trusting(0);
+    w->answer = drop_first;
+    struct novakms_result *r = get_key(w);
+    assert_result(r, NOVAKMS_UNAVAILABLE);
+    assert_non_null(strstr(r->text, "is not the one expected; and lost the connection"));
+    novakms_free(&r);
+    close_world(w);
+}
+
 static void drop_first_request(const struct scripted_request *r) {
     const struct world *w = net_io_loop(net_conn_io(r->conn))->data;
     if (w->servers[0].request_count == 1) {
@@ -622,6 +633,7 @@ int main(void) {
         cmocka_unit_test(test_untrusted_server_hides_no_response),
         cmocka_unit_test(test_untrusted_server_hides_no_goaway),
         cmocka_unit_test(test_unreachable_node_beside_an_untrusted_server_is_retryable),
+        cmocka_unit_test(test_lost_connection_hides_no_untrusted_server),
         cmocka_unit_test(test_untrusted_server_ends_no_retries),
         cmocka_unit_test(test_kept_error_keeps_its_details),
         cmocka_unit_test(test_unready_node_hides_no_pending_check),

@@ -20,7 +20,7 @@
 #define WAIT_MS_MAX (30ull * 86400 * 1000)
 /* A failure is retried this often while nothing changes, because each try may ask for a passphrase. */
 #define RETRY_COUNT_MAX 5u
-#define RECHECK_LOOKS_MAX 120u /* An hour. */
+#define RECHECK_LOOKS_MAX 720u /* Six hours. */
 #define LINE_BYTES 512
 #define SAY(s, ...) (void)snprintf((s)->line, sizeof((s)->line), __VA_ARGS__)
 
