@@ -4980,19 +4980,19 @@ static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descript
   { "BatchRewrap", &novakms__v1__batch_cipher_request__descriptor, &novakms__v1__batch_cipher_response__descriptor },
   { "Sign", &novakms__v1__sign_request__descriptor, &novakms__v1__sign_response__descriptor },
   { "GetPublicKey", &novakms__v1__get_public_key_request__descriptor, &novakms__v1__get_public_key_response__descriptor },
+  { "GetSecret", &novakms__v1__get_secret_request__descriptor, &novakms__v1__get_secret_response__descriptor },
+  { "ListSecrets", &novakms__v1__list_secrets_request__descriptor, &novakms__v1__list_secrets_response__descriptor },
+  { "ProveSigner", &novakms__v1__prove_signer_request__descriptor, &novakms__v1__prove_signer_response__descriptor },
   { "SignSchnorr", &novakms__v1__sign_schnorr_request__descriptor, &novakms__v1__sign_schnorr_response__descriptor },
   { "GetSchnorrKey", &novakms__v1__get_schnorr_key_request__descriptor, &novakms__v1__get_schnorr_key_response__descriptor },
   { "ComputeMac", &novakms__v1__compute_mac_request__descriptor, &novakms__v1__compute_mac_response__descriptor },
   { "VerifyMac", &novakms__v1__verify_mac_request__descriptor, &novakms__v1__verify_mac_response__descriptor },
-  { "GetSecret", &novakms__v1__get_secret_request__descriptor, &novakms__v1__get_secret_response__descriptor },
-  { "ListSecrets", &novakms__v1__list_secrets_request__descriptor, &novakms__v1__list_secrets_response__descriptor },
-  { "ProveSigner", &novakms__v1__prove_signer_request__descriptor, &novakms__v1__prove_signer_response__descriptor },
 };
 const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   10,        /* BatchDecrypt */
   9,        /* BatchEncrypt */
   11,        /* BatchRewrap */
-  16,        /* ComputeMac */
+  19,        /* ComputeMac */
   0,        /* CreateKey */
   6,        /* Decrypt */
   1,        /* DescribeKey */
@@ -5000,16 +5000,16 @@ const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   5,        /* Encrypt */
   8,        /* GenerateDataKey */
   13,        /* GetPublicKey */
-  15,        /* GetSchnorrKey */
-  18,        /* GetSecret */
+  18,        /* GetSchnorrKey */
+  14,        /* GetSecret */
   2,        /* ListKeys */
-  19,        /* ListSecrets */
-  20,        /* ProveSigner */
+  15,        /* ListSecrets */
+  16,        /* ProveSigner */
   7,        /* Rewrap */
   3,        /* RotateKey */
   12,        /* Sign */
-  14,        /* SignSchnorr */
-  17         /* VerifyMac */
+  17,        /* SignSchnorr */
+  20         /* VerifyMac */
 };
 const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor =
 {
@@ -5134,45 +5134,13 @@ void novakms__v1__key_service__get_public_key(ProtobufCService *service,
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
   service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
-void novakms__v1__key_service__sign_schnorr(ProtobufCService *service,
-                                            const Novakms__V1__SignSchnorrRequest *input,
-                                            Novakms__V1__SignSchnorrResponse_Closure closure,
-                                            void *closure_data)
-{
-  assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void novakms__v1__key_service__get_schnorr_key(ProtobufCService *service,
-                                               const Novakms__V1__GetSchnorrKeyRequest *input,
-                                               Novakms__V1__GetSchnorrKeyResponse_Closure closure,
-                                               void *closure_data)
-{
-  assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void novakms__v1__key_service__compute_mac(ProtobufCService *service,
-                                           const Novakms__V1__ComputeMacRequest *input,
-                                           Novakms__V1__ComputeMacResponse_Closure closure,
-                                           void *closure_data)
-{
-  assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void novakms__v1__key_service__verify_mac(ProtobufCService *service,
-                                          const Novakms__V1__VerifyMacRequest *input,
-                                          Novakms__V1__VerifyMacResponse_Closure closure,
-                                          void *closure_data)
-{
-  assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void novakms__v1__key_service__get_secret(ProtobufCService *service,
                                           const Novakms__V1__GetSecretRequest *input,
                                           Novakms__V1__GetSecretResponse_Closure closure,
                                           void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__list_secrets(ProtobufCService *service,
                                             const Novakms__V1__ListSecretsRequest *input,
@@ -5180,12 +5148,44 @@ void novakms__v1__key_service__list_secrets(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
-  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__key_service__prove_signer(ProtobufCService *service,
                                             const Novakms__V1__ProveSignerRequest *input,
                                             Novakms__V1__ProveSignerResponse_Closure closure,
                                             void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__sign_schnorr(ProtobufCService *service,
+                                            const Novakms__V1__SignSchnorrRequest *input,
+                                            Novakms__V1__SignSchnorrResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__get_schnorr_key(ProtobufCService *service,
+                                               const Novakms__V1__GetSchnorrKeyRequest *input,
+                                               Novakms__V1__GetSchnorrKeyResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__compute_mac(ProtobufCService *service,
+                                           const Novakms__V1__ComputeMacRequest *input,
+                                           Novakms__V1__ComputeMacResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__key_service__verify_mac(ProtobufCService *service,
+                                          const Novakms__V1__VerifyMacRequest *input,
+                                          Novakms__V1__VerifyMacResponse_Closure closure,
+                                          void *closure_data)
 {
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
   service->invoke(service, 20, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);

@@ -1918,6 +1918,18 @@ struct Novakms__V1__KeyService_Service
                          const Novakms__V1__GetPublicKeyRequest *input,
                          Novakms__V1__GetPublicKeyResponse_Closure closure,
                          void *closure_data);
+  void (*get_secret)(Novakms__V1__KeyService_Service *service,
+                     const Novakms__V1__GetSecretRequest *input,
+                     Novakms__V1__GetSecretResponse_Closure closure,
+                     void *closure_data);
+  void (*list_secrets)(Novakms__V1__KeyService_Service *service,
+                       const Novakms__V1__ListSecretsRequest *input,
+                       Novakms__V1__ListSecretsResponse_Closure closure,
+                       void *closure_data);
+  void (*prove_signer)(Novakms__V1__KeyService_Service *service,
+                       const Novakms__V1__ProveSignerRequest *input,
+                       Novakms__V1__ProveSignerResponse_Closure closure,
+                       void *closure_data);
   void (*sign_schnorr)(Novakms__V1__KeyService_Service *service,
                        const Novakms__V1__SignSchnorrRequest *input,
                        Novakms__V1__SignSchnorrResponse_Closure closure,
@@ -1934,18 +1946,6 @@ struct Novakms__V1__KeyService_Service
                      const Novakms__V1__VerifyMacRequest *input,
                      Novakms__V1__VerifyMacResponse_Closure closure,
                      void *closure_data);
-  void (*get_secret)(Novakms__V1__KeyService_Service *service,
-                     const Novakms__V1__GetSecretRequest *input,
-                     Novakms__V1__GetSecretResponse_Closure closure,
-                     void *closure_data);
-  void (*list_secrets)(Novakms__V1__KeyService_Service *service,
-                       const Novakms__V1__ListSecretsRequest *input,
-                       Novakms__V1__ListSecretsResponse_Closure closure,
-                       void *closure_data);
-  void (*prove_signer)(Novakms__V1__KeyService_Service *service,
-                       const Novakms__V1__ProveSignerRequest *input,
-                       Novakms__V1__ProveSignerResponse_Closure closure,
-                       void *closure_data);
 };
 typedef void (*Novakms__V1__KeyService_ServiceDestroy)(Novakms__V1__KeyService_Service *);
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
@@ -1968,13 +1968,13 @@ void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
       function_prefix__ ## batch_rewrap,\
       function_prefix__ ## sign,\
       function_prefix__ ## get_public_key,\
+      function_prefix__ ## get_secret,\
+      function_prefix__ ## list_secrets,\
+      function_prefix__ ## prove_signer,\
       function_prefix__ ## sign_schnorr,\
       function_prefix__ ## get_schnorr_key,\
       function_prefix__ ## compute_mac,\
-      function_prefix__ ## verify_mac,\
-      function_prefix__ ## get_secret,\
-      function_prefix__ ## list_secrets,\
-      function_prefix__ ## prove_signer  }
+      function_prefix__ ## verify_mac  }
 void novakms__v1__key_service__create_key(ProtobufCService *service,
                                           const Novakms__V1__CreateKeyRequest *input,
                                           Novakms__V1__CreateKeyResponse_Closure closure,
@@ -2031,6 +2031,18 @@ void novakms__v1__key_service__get_public_key(ProtobufCService *service,
                                               const Novakms__V1__GetPublicKeyRequest *input,
                                               Novakms__V1__GetPublicKeyResponse_Closure closure,
                                               void *closure_data);
+void novakms__v1__key_service__get_secret(ProtobufCService *service,
+                                          const Novakms__V1__GetSecretRequest *input,
+                                          Novakms__V1__GetSecretResponse_Closure closure,
+                                          void *closure_data);
+void novakms__v1__key_service__list_secrets(ProtobufCService *service,
+                                            const Novakms__V1__ListSecretsRequest *input,
+                                            Novakms__V1__ListSecretsResponse_Closure closure,
+                                            void *closure_data);
+void novakms__v1__key_service__prove_signer(ProtobufCService *service,
+                                            const Novakms__V1__ProveSignerRequest *input,
+                                            Novakms__V1__ProveSignerResponse_Closure closure,
+                                            void *closure_data);
 void novakms__v1__key_service__sign_schnorr(ProtobufCService *service,
                                             const Novakms__V1__SignSchnorrRequest *input,
                                             Novakms__V1__SignSchnorrResponse_Closure closure,
@@ -2047,18 +2059,6 @@ void novakms__v1__key_service__verify_mac(ProtobufCService *service,
                                           const Novakms__V1__VerifyMacRequest *input,
                                           Novakms__V1__VerifyMacResponse_Closure closure,
                                           void *closure_data);
-void novakms__v1__key_service__get_secret(ProtobufCService *service,
-                                          const Novakms__V1__GetSecretRequest *input,
-                                          Novakms__V1__GetSecretResponse_Closure closure,
-                                          void *closure_data);
-void novakms__v1__key_service__list_secrets(ProtobufCService *service,
-                                            const Novakms__V1__ListSecretsRequest *input,
-                                            Novakms__V1__ListSecretsResponse_Closure closure,
-                                            void *closure_data);
-void novakms__v1__key_service__prove_signer(ProtobufCService *service,
-                                            const Novakms__V1__ProveSignerRequest *input,
-                                            Novakms__V1__ProveSignerResponse_Closure closure,
-                                            void *closure_data);
 typedef struct Novakms__V1__PublicKeyService_Service Novakms__V1__PublicKeyService_Service;
 struct Novakms__V1__PublicKeyService_Service
 {

@@ -121,6 +121,15 @@ typedef Novakms__V1__SignResponse KeyService_Sign_Out;
 extern const struct method_row method_KeyService_GetPublicKey;
 typedef Novakms__V1__GetPublicKeyRequest KeyService_GetPublicKey_In;
 typedef Novakms__V1__GetPublicKeyResponse KeyService_GetPublicKey_Out;
+extern const struct method_row method_KeyService_GetSecret;
+typedef Novakms__V1__GetSecretRequest KeyService_GetSecret_In;
+typedef Novakms__V1__GetSecretResponse KeyService_GetSecret_Out;
+extern const struct method_row method_KeyService_ListSecrets;
+typedef Novakms__V1__ListSecretsRequest KeyService_ListSecrets_In;
+typedef Novakms__V1__ListSecretsResponse KeyService_ListSecrets_Out;
+extern const struct method_row method_KeyService_ProveSigner;
+typedef Novakms__V1__ProveSignerRequest KeyService_ProveSigner_In;
+typedef Novakms__V1__ProveSignerResponse KeyService_ProveSigner_Out;
 extern const struct method_row method_KeyService_SignSchnorr;
 typedef Novakms__V1__SignSchnorrRequest KeyService_SignSchnorr_In;
 typedef Novakms__V1__SignSchnorrResponse KeyService_SignSchnorr_Out;
@@ -133,15 +142,6 @@ typedef Novakms__V1__ComputeMacResponse KeyService_ComputeMac_Out;
 extern const struct method_row method_KeyService_VerifyMac;
 typedef Novakms__V1__VerifyMacRequest KeyService_VerifyMac_In;
 typedef Novakms__V1__VerifyMacResponse KeyService_VerifyMac_Out;
-extern const struct method_row method_KeyService_GetSecret;
-typedef Novakms__V1__GetSecretRequest KeyService_GetSecret_In;
-typedef Novakms__V1__GetSecretResponse KeyService_GetSecret_Out;
-extern const struct method_row method_KeyService_ListSecrets;
-typedef Novakms__V1__ListSecretsRequest KeyService_ListSecrets_In;
-typedef Novakms__V1__ListSecretsResponse KeyService_ListSecrets_Out;
-extern const struct method_row method_KeyService_ProveSigner;
-typedef Novakms__V1__ProveSignerRequest KeyService_ProveSigner_In;
-typedef Novakms__V1__ProveSignerResponse KeyService_ProveSigner_Out;
 extern const struct method_row method_PublicKeyService_GetPublishedKey;
 typedef Novakms__V1__GetPublishedKeyRequest PublicKeyService_GetPublishedKey_In;
 typedef Novakms__V1__GetPublicKeyResponse PublicKeyService_GetPublishedKey_Out;
@@ -269,13 +269,13 @@ extern const struct method_row method_Health_Watch;
     X(KeyService_BatchRewrap, &novakms__v1__key_service__descriptor) \
     X(KeyService_Sign, &novakms__v1__key_service__descriptor) \
     X(KeyService_GetPublicKey, &novakms__v1__key_service__descriptor) \
+    X(KeyService_GetSecret, &novakms__v1__key_service__descriptor) \
+    X(KeyService_ListSecrets, &novakms__v1__key_service__descriptor) \
+    X(KeyService_ProveSigner, &novakms__v1__key_service__descriptor) \
     X(KeyService_SignSchnorr, &novakms__v1__key_service__descriptor) \
     X(KeyService_GetSchnorrKey, &novakms__v1__key_service__descriptor) \
     X(KeyService_ComputeMac, &novakms__v1__key_service__descriptor) \
     X(KeyService_VerifyMac, &novakms__v1__key_service__descriptor) \
-    X(KeyService_GetSecret, &novakms__v1__key_service__descriptor) \
-    X(KeyService_ListSecrets, &novakms__v1__key_service__descriptor) \
-    X(KeyService_ProveSigner, &novakms__v1__key_service__descriptor) \
     X(PublicKeyService_GetPublishedKey, &novakms__v1__public_key_service__descriptor) \
     X(NodeService_GetStatus, &novakms__v1__node_service__descriptor) \
     X(NodeService_ListNodes, &novakms__v1__node_service__descriptor) \

@@ -60,13 +60,13 @@ const (
 	KeyService_BatchRewrap_FullMethodName     = "/novakms.v1.KeyService/BatchRewrap"
 	KeyService_Sign_FullMethodName            = "/novakms.v1.KeyService/Sign"
 	KeyService_GetPublicKey_FullMethodName    = "/novakms.v1.KeyService/GetPublicKey"
+	KeyService_GetSecret_FullMethodName       = "/novakms.v1.KeyService/GetSecret"
+	KeyService_ListSecrets_FullMethodName     = "/novakms.v1.KeyService/ListSecrets"
+	KeyService_ProveSigner_FullMethodName     = "/novakms.v1.KeyService/ProveSigner"
 	KeyService_SignSchnorr_FullMethodName     = "/novakms.v1.KeyService/SignSchnorr"
 	KeyService_GetSchnorrKey_FullMethodName   = "/novakms.v1.KeyService/GetSchnorrKey"
 	KeyService_ComputeMac_FullMethodName      = "/novakms.v1.KeyService/ComputeMac"
 	KeyService_VerifyMac_FullMethodName       = "/novakms.v1.KeyService/VerifyMac"
-	KeyService_GetSecret_FullMethodName       = "/novakms.v1.KeyService/GetSecret"
-	KeyService_ListSecrets_FullMethodName     = "/novakms.v1.KeyService/ListSecrets"
-	KeyService_ProveSigner_FullMethodName     = "/novakms.v1.KeyService/ProveSigner"
 )
 
 // KeyServiceClient is the client API for KeyService service.
@@ -102,6 +102,14 @@ type KeyServiceClient interface {
 	Sign(ctx context.Context, in *SignRequest, opts ...grpc.CallOption) (*SignResponse, error)
 	// Returns a public key of the caller's app, with the cluster's signed statement.
 	GetPublicKey(ctx context.Context, in *GetPublicKeyRequest, opts ...grpc.CallOption) (*GetPublicKeyResponse, error)
+	// Reads a secret that the application's owner or a delegate has stored.
+	GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error)
+	// Lists secrets in the byte order of their names, without their values.
+	ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error)
+	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
+	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+	ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error)
 	// Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
 	SignSchnorr(ctx context.Context, in *SignSchnorrRequest, opts ...grpc.CallOption) (*SignSchnorrResponse, error)
 	// Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
@@ -111,14 +119,6 @@ type KeyServiceClient interface {
 	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
 	// application. The comparison takes constant time.
 	VerifyMac(ctx context.Context, in *VerifyMacRequest, opts ...grpc.CallOption) (*VerifyMacResponse, error)
-	// Reads a secret that the application's owner or a delegate has stored.
-	GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error)
-	// Lists secrets in the byte order of their names, without their values.
-	ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error)
-	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
-	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
-	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
-	ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error)
 }
 
 type keyServiceClient struct {
@@ -255,6 +255,33 @@ func (c *keyServiceClient) GetPublicKey(ctx context.Context, in *GetPublicKeyReq
 	return out, nil
 }
 
+func (c *keyServiceClient) GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error) {
+	out := new(GetSecretResponse)
+	err := c.cc.Invoke(ctx, KeyService_GetSecret_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keyServiceClient) ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error) {
+	out := new(ListSecretsResponse)
+	err := c.cc.Invoke(ctx, KeyService_ListSecrets_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keyServiceClient) ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error) {
+	out := new(ProveSignerResponse)
+	err := c.cc.Invoke(ctx, KeyService_ProveSigner_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *keyServiceClient) SignSchnorr(ctx context.Context, in *SignSchnorrRequest, opts ...grpc.CallOption) (*SignSchnorrResponse, error) {
 	out := new(SignSchnorrResponse)
 	err := c.cc.Invoke(ctx, KeyService_SignSchnorr_FullMethodName, in, out, opts...)
@@ -285,33 +312,6 @@ func (c *keyServiceClient) ComputeMac(ctx context.Context, in *ComputeMacRequest
 func (c *keyServiceClient) VerifyMac(ctx context.Context, in *VerifyMacRequest, opts ...grpc.CallOption) (*VerifyMacResponse, error) {
 	out := new(VerifyMacResponse)
 	err := c.cc.Invoke(ctx, KeyService_VerifyMac_FullMethodName, in, out, opts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *keyServiceClient) GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*GetSecretResponse, error) {
-	out := new(GetSecretResponse)
-	err := c.cc.Invoke(ctx, KeyService_GetSecret_FullMethodName, in, out, opts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *keyServiceClient) ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error) {
-	out := new(ListSecretsResponse)
-	err := c.cc.Invoke(ctx, KeyService_ListSecrets_FullMethodName, in, out, opts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *keyServiceClient) ProveSigner(ctx context.Context, in *ProveSignerRequest, opts ...grpc.CallOption) (*ProveSignerResponse, error) {
-	out := new(ProveSignerResponse)
-	err := c.cc.Invoke(ctx, KeyService_ProveSigner_FullMethodName, in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -351,6 +351,14 @@ type KeyServiceServer interface {
 	Sign(context.Context, *SignRequest) (*SignResponse, error)
 	// Returns a public key of the caller's app, with the cluster's signed statement.
 	GetPublicKey(context.Context, *GetPublicKeyRequest) (*GetPublicKeyResponse, error)
+	// Reads a secret that the application's owner or a delegate has stored.
+	GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error)
+	// Lists secrets in the byte order of their names, without their values.
+	ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error)
+	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
+	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+	ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error)
 	// Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
 	SignSchnorr(context.Context, *SignSchnorrRequest) (*SignSchnorrResponse, error)
 	// Returns the x-only public key that verifies SignSchnorr, and a Taproot output's address.
@@ -360,14 +368,6 @@ type KeyServiceServer interface {
 	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
 	// application. The comparison takes constant time.
 	VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error)
-	// Reads a secret that the application's owner or a delegate has stored.
-	GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error)
-	// Lists secrets in the byte order of their names, without their values.
-	ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error)
-	// Proves that the node has a generation of the master secret: that generation's statement signer signs the
-	// node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
-	// responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
-	ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error)
 	mustEmbedUnimplementedKeyServiceServer()
 }
 
@@ -417,6 +417,15 @@ func (UnimplementedKeyServiceServer) Sign(context.Context, *SignRequest) (*SignR
 func (UnimplementedKeyServiceServer) GetPublicKey(context.Context, *GetPublicKeyRequest) (*GetPublicKeyResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetPublicKey not implemented")
 }
+func (UnimplementedKeyServiceServer) GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetSecret not implemented")
+}
+func (UnimplementedKeyServiceServer) ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListSecrets not implemented")
+}
+func (UnimplementedKeyServiceServer) ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ProveSigner not implemented")
+}
 func (UnimplementedKeyServiceServer) SignSchnorr(context.Context, *SignSchnorrRequest) (*SignSchnorrResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method SignSchnorr not implemented")
 }
@@ -428,15 +437,6 @@ func (UnimplementedKeyServiceServer) ComputeMac(context.Context, *ComputeMacRequ
 }
 func (UnimplementedKeyServiceServer) VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method VerifyMac not implemented")
-}
-func (UnimplementedKeyServiceServer) GetSecret(context.Context, *GetSecretRequest) (*GetSecretResponse, error) {
-	return nil, status.Errorf(codes.Unimplemented, "method GetSecret not implemented")
-}
-func (UnimplementedKeyServiceServer) ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error) {
-	return nil, status.Errorf(codes.Unimplemented, "method ListSecrets not implemented")
-}
-func (UnimplementedKeyServiceServer) ProveSigner(context.Context, *ProveSignerRequest) (*ProveSignerResponse, error) {
-	return nil, status.Errorf(codes.Unimplemented, "method ProveSigner not implemented")
 }
 func (UnimplementedKeyServiceServer) mustEmbedUnimplementedKeyServiceServer() {}
 
@@ -703,6 +703,60 @@ func _KeyService_GetPublicKey_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KeyService_GetSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).GetSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_GetSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).GetSecret(ctx, req.(*GetSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KeyService_ListSecrets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSecretsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).ListSecrets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_ListSecrets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).ListSecrets(ctx, req.(*ListSecretsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KeyService_ProveSigner_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProveSignerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).ProveSigner(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_ProveSigner_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).ProveSigner(ctx, req.(*ProveSignerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _KeyService_SignSchnorr_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SignSchnorrRequest)
 	if err := dec(in); err != nil {
@@ -775,60 +829,6 @@ func _KeyService_VerifyMac_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
-func _KeyService_GetSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetSecretRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(KeyServiceServer).GetSecret(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: KeyService_GetSecret_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(KeyServiceServer).GetSecret(ctx, req.(*GetSecretRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _KeyService_ListSecrets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListSecretsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(KeyServiceServer).ListSecrets(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: KeyService_ListSecrets_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(KeyServiceServer).ListSecrets(ctx, req.(*ListSecretsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _KeyService_ProveSigner_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ProveSignerRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(KeyServiceServer).ProveSigner(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: KeyService_ProveSigner_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(KeyServiceServer).ProveSigner(ctx, req.(*ProveSignerRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // KeyService_ServiceDesc is the grpc.ServiceDesc for KeyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -893,6 +893,18 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _KeyService_GetPublicKey_Handler,
 		},
 		{
+			MethodName: "GetSecret",
+			Handler:    _KeyService_GetSecret_Handler,
+		},
+		{
+			MethodName: "ListSecrets",
+			Handler:    _KeyService_ListSecrets_Handler,
+		},
+		{
+			MethodName: "ProveSigner",
+			Handler:    _KeyService_ProveSigner_Handler,
+		},
+		{
 			MethodName: "SignSchnorr",
 			Handler:    _KeyService_SignSchnorr_Handler,
 		},
@@ -907,18 +919,6 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "VerifyMac",
 			Handler:    _KeyService_VerifyMac_Handler,
-		},
-		{
-			MethodName: "GetSecret",
-			Handler:    _KeyService_GetSecret_Handler,
-		},
-		{
-			MethodName: "ListSecrets",
-			Handler:    _KeyService_ListSecrets_Handler,
-		},
-		{
-			MethodName: "ProveSigner",
-			Handler:    _KeyService_ProveSigner_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

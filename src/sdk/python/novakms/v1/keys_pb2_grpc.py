@@ -84,6 +84,21 @@ class KeyServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.FromString,
                 )
+        self.GetSecret = channel.unary_unary(
+                '/novakms.v1.KeyService/GetSecret',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.GetSecretRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.GetSecretResponse.FromString,
+                )
+        self.ListSecrets = channel.unary_unary(
+                '/novakms.v1.KeyService/ListSecrets',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
+                )
+        self.ProveSigner = channel.unary_unary(
+                '/novakms.v1.KeyService/ProveSigner',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
+                )
         self.SignSchnorr = channel.unary_unary(
                 '/novakms.v1.KeyService/SignSchnorr',
                 request_serializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrRequest.SerializeToString,
@@ -103,21 +118,6 @@ class KeyServiceStub(object):
                 '/novakms.v1.KeyService/VerifyMac',
                 request_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.FromString,
-                )
-        self.GetSecret = channel.unary_unary(
-                '/novakms.v1.KeyService/GetSecret',
-                request_serializer=novakms_dot_v1_dot_keys__pb2.GetSecretRequest.SerializeToString,
-                response_deserializer=novakms_dot_v1_dot_keys__pb2.GetSecretResponse.FromString,
-                )
-        self.ListSecrets = channel.unary_unary(
-                '/novakms.v1.KeyService/ListSecrets',
-                request_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
-                response_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
-                )
-        self.ProveSigner = channel.unary_unary(
-                '/novakms.v1.KeyService/ProveSigner',
-                request_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
-                response_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
                 )
 
 
@@ -223,6 +223,29 @@ class KeyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetSecret(self, request, context):
+        """Reads a secret that the application's owner or a delegate has stored.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListSecrets(self, request, context):
+        """Lists secrets in the byte order of their names, without their values.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ProveSigner(self, request, context):
+        """Proves that the node has a generation of the master secret: that generation's statement signer signs the
+        node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
+        responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def SignSchnorr(self, request, context):
         """Signs with a SECP256K1 key as in BIP 340: for Nostr, or for the key path of a Taproot output.
         """
@@ -247,29 +270,6 @@ class KeyServiceServicer(object):
     def VerifyMac(self, request, context):
         """Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
         application. The comparison takes constant time.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
-    def GetSecret(self, request, context):
-        """Reads a secret that the application's owner or a delegate has stored.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
-    def ListSecrets(self, request, context):
-        """Lists secrets in the byte order of their names, without their values.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
-    def ProveSigner(self, request, context):
-        """Proves that the node has a generation of the master secret: that generation's statement signer signs the
-        node's TLS key. The node closes the connection when its master secret changes. A node that is not serving
-        responds too. UNAVAILABLE if it does not use the generation. The agent does not forward this call.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -348,6 +348,21 @@ def add_KeyServiceServicer_to_server(servicer, server):
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.SerializeToString,
             ),
+            'GetSecret': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetSecret,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.GetSecretRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.GetSecretResponse.SerializeToString,
+            ),
+            'ListSecrets': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListSecrets,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.SerializeToString,
+            ),
+            'ProveSigner': grpc.unary_unary_rpc_method_handler(
+                    servicer.ProveSigner,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.SerializeToString,
+            ),
             'SignSchnorr': grpc.unary_unary_rpc_method_handler(
                     servicer.SignSchnorr,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.SignSchnorrRequest.FromString,
@@ -367,21 +382,6 @@ def add_KeyServiceServicer_to_server(servicer, server):
                     servicer.VerifyMac,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.SerializeToString,
-            ),
-            'GetSecret': grpc.unary_unary_rpc_method_handler(
-                    servicer.GetSecret,
-                    request_deserializer=novakms_dot_v1_dot_keys__pb2.GetSecretRequest.FromString,
-                    response_serializer=novakms_dot_v1_dot_keys__pb2.GetSecretResponse.SerializeToString,
-            ),
-            'ListSecrets': grpc.unary_unary_rpc_method_handler(
-                    servicer.ListSecrets,
-                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.FromString,
-                    response_serializer=novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.SerializeToString,
-            ),
-            'ProveSigner': grpc.unary_unary_rpc_method_handler(
-                    servicer.ProveSigner,
-                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.FromString,
-                    response_serializer=novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -632,6 +632,57 @@ class KeyService(object):
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 
     @staticmethod
+    def GetSecret(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/GetSecret',
+            novakms_dot_v1_dot_keys__pb2.GetSecretRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.GetSecretResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListSecrets(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ListSecrets',
+            novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ProveSigner(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ProveSigner',
+            novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
     def SignSchnorr(request,
             target,
             options=(),
@@ -696,57 +747,6 @@ class KeyService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/VerifyMac',
             novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.SerializeToString,
             novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.FromString,
-            options, channel_credentials,
-            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
-
-    @staticmethod
-    def GetSecret(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/GetSecret',
-            novakms_dot_v1_dot_keys__pb2.GetSecretRequest.SerializeToString,
-            novakms_dot_v1_dot_keys__pb2.GetSecretResponse.FromString,
-            options, channel_credentials,
-            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
-
-    @staticmethod
-    def ListSecrets(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ListSecrets',
-            novakms_dot_v1_dot_keys__pb2.ListSecretsRequest.SerializeToString,
-            novakms_dot_v1_dot_keys__pb2.ListSecretsResponse.FromString,
-            options, channel_credentials,
-            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
-
-    @staticmethod
-    def ProveSigner(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ProveSigner',
-            novakms_dot_v1_dot_keys__pb2.ProveSignerRequest.SerializeToString,
-            novakms_dot_v1_dot_keys__pb2.ProveSignerResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 
