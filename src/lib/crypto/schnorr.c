@@ -53,18 +53,6 @@ RC schnorr_address(int64_t network, const uint8_t x[static SCHNORR_BYTES],
     return OK;
 }
 
-RC schnorr_verify(const uint8_t x[static SCHNORR_BYTES], struct span message,
-                  struct span signature) {
-    const secp256k1_context *ctx = NULL;
-    secp256k1_xonly_pubkey key;
-    TRY(eth_context(&ctx));
-    ENSURE(signature.len == SCHNORR_SIGNATURE_BYTES, BAD_AUTH);
-    ENSURE(secp256k1_xonly_pubkey_parse(ctx, &key, x) == 1, BAD_AUTH);
-    ENSURE(secp256k1_schnorrsig_verify(ctx, signature.ptr, message.ptr, message.len, &key) == 1,
-           BAD_AUTH);
-    return OK;
-}
-
 RC schnorr_key_init(struct schnorr_key *key, const uint8_t scalar[static ETH_KEY_BYTES],
                     uint8_t point[static ETH_POINT_BYTES]) {
     const secp256k1_context *ctx = NULL;

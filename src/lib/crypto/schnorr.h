@@ -33,9 +33,6 @@ RC schnorr_public_of_point(struct span point, const struct schnorr_tweak *tweak,
  * unknown. */
 RC schnorr_address(int64_t network, const uint8_t x[static SCHNORR_BYTES],
                    char text[static SCHNORR_ADDRESS_BYTES]);
-/* Verifies a signature. BAD_AUTH if it is invalid, or if x is no key; CRYPTO. */
-RC schnorr_verify(const uint8_t x[static SCHNORR_BYTES], struct span message,
-                  struct span signature);
 
 /* Key material. Its owner keeps it in locked memory (struct secret), or on a stack that it wipes. */
 struct schnorr_key {

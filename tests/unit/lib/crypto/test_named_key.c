@@ -5,6 +5,7 @@
 #include "crypto/sha256.h"
 #include "formats/public_key.h"
 #include "formats/signature.h"
+#include "schnorr_verify.h"
 #include "vectors.h"
 
 static json_t *vectors;

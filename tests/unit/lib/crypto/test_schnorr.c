@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Schnorr signatures, Taproot keys and addresses, against the vectors of BIP 340, 341, 86 and 350. */
 #include "crypto/schnorr.h"
+#include "schnorr_verify.h"
 #include "vectors.h"
 
 struct field {
