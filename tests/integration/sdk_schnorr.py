@@ -126,6 +126,9 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
     for made in {"mac": bytes(37), "version": 2}, {"mac": bytes(32), "version": 1}:
         error = play("ComputeMac", {"name": "k", "version": 1}, "ComputeMac", {"response": made})
         assert error["code"] == INTERNAL
+    for asked, verdict in (0, {}), (1, {}), (1, {"version": 2}):
+        request = {"name": "k", "mac": bytes(37), "version": asked}
+        assert play("VerifyMac", request, "VerifyMac", {"response": verdict})["code"] == INTERNAL
 
     pinned: Any = {"version": 5, "publicKey": b"\x04" * 65}
     key = {**pinned, "type": "KEY_TYPE_SECP256K1", "name": "k", "kmsRegistry": bytes(20)}

@@ -42,9 +42,15 @@ func (c *Client) ComputeBareMAC(ctx context.Context, name string, message []byte
 // VerifyMAC returns nil only if the MAC is valid. The error's code is InvalidArgument if the MAC is not
 // authentic, and FailedPrecondition if its version is retired or disabled. Other codes are no verdict on the MAC.
 func (c *Client) VerifyMAC(ctx context.Context, name string, message, mac []byte, options *VerifyMACOptions) error {
-	_, err := c.keys.VerifyMac(ctx, &pb.VerifyMacRequest{
-		Name: name, Version: orZero(options).Version, Message: message, Mac: mac})
-	return explainOldRelease(err)
+	version := orZero(options).Version
+	r, err := c.keys.VerifyMac(ctx, &pb.VerifyMacRequest{Name: name, Version: version, Message: message, Mac: mac})
+	switch {
+	case err != nil:
+		return explainOldRelease(err)
+	case r.Version == 0 || version != 0 && r.Version != version: // An empty message parses as any response.
+		return errorf(codes.Internal, "the node's response lacks the MAC's version, or has another")
+	}
+	return nil
 }
 
 func (c *Client) computeMAC(ctx context.Context, name string, version uint32, message []byte) ([]byte, error) {

@@ -27,6 +27,10 @@ static enum dispatch_outcome authenticate(const struct key_use *use, const struc
                                           struct span message,
                                           uint8_t tag[static NAMED_KEY_TAG_BYTES]) {
     struct keys_named_key *key = NULL;
+    /* The record may have been read again since read_key. */
+    if (id->type != NAMED_KEY_HMAC_SHA256) {
+        return key_use_fail_type(use, "compute or verify a MAC");
+    }
     if (message.len > QUICK_BYTES_MAX) {
         DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
     }

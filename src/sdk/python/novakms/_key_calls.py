@@ -320,7 +320,13 @@ def verify_mac(name: str, message: Data, mac: bytes, *, version: int | None = No
         raise InvalidArgument("mac: must be bytes; decode hex or base64 first")
     request = pb.VerifyMacRequest(name=_name(name, user), version=_optional("version", version),
                                   message=as_bytes("message", message), mac=bytes(mac))
-    return _KeyCall("VerifyMac", request, lambda _: None, timeout)
+
+    def result(r: pb.VerifyMacResponse) -> None:
+        # An empty message parses as any response, and must not count as a verification.
+        if r.version == 0 or request.version not in (0, r.version):
+            raise error_of(Code.INTERNAL, "the node's response lacks the MAC's version, or has another")
+
+    return _KeyCall("VerifyMac", request, result, timeout)
 
 
 def get_published_key(app_id: int, name: str, *, version: int | None = None,

@@ -372,7 +372,12 @@ export class KeyClient {
       message: bytes("message", message),
       mac,
     });
-    await this.channel.call(METHOD.verifyMac, request, options).catch(explainOldRelease);
+    const { version } = await this.channel
+      .call(METHOD.verifyMac, request, options)
+      .catch(explainOldRelease);
+    // An empty message parses as any response, and must not count as a verification.
+    if (version === 0 || (request.version !== 0 && version !== request.version))
+      throw new KmsError("INTERNAL", "the node's response lacks the MAC's version, or has another");
   }
 
   /** Returns the signer of one user's key. It needs a client from connect(). */
