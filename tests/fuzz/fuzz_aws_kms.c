@@ -56,7 +56,7 @@ static struct span public_key_of(enum named_key_type type,
 
 /* The file has only keys for CreateKey, all of one type. */
 static bool find(const void *type, struct span name, uint32_t version, struct aws_declared *out) {
-    *out = (struct aws_declared){ *(const enum named_key_type *)type, true, 2, 0 };
+    *out = (struct aws_declared){ *(const enum named_key_type *)type, true, 2, { 0 } };
     return span_has_prefix(name, SPAN_LIT("aws/")) && version <= 2;
 }
 
@@ -82,6 +82,7 @@ static RC serve(struct span input, enum named_key_type type, struct arena *arena
         .ciphertext = request.input,
         .signature = { bytes, type == NAMED_KEY_HMAC_SHA256 ? NAMED_KEY_MAC_BYTES : 64 },
         .public_key = public_key_of(type, bytes),
+        .mac_version = 1,
         .newest_version = 2
     };
     return aws_response_write(&request, &result, out, error);

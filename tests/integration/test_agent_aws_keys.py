@@ -4,6 +4,7 @@ import contextlib
 import json
 import pathlib
 import re
+import subprocess
 import uuid
 from collections.abc import Iterator
 from typing import Any
@@ -78,7 +79,7 @@ def kms(agent: Agent) -> Iterator[Any]:
 def test_the_vectors_of_created_keys(kms: Any) -> None:
     for case in VECTORS["created_keys"]:
         key_id = case["id"]
-        if case["generation"] != 0:  # The file has another key under that version.
+        if case["generation"] != 0 or "cluster" in case:  # The id is another key's.
             with raises("NotFound"):
                 kms.describe_key(KeyId=key_id)
         elif "public_key" in case:
@@ -89,20 +90,33 @@ def test_the_vectors_of_created_keys(kms: Any) -> None:
             blob = kms.encrypt(KeyId=key_id, Plaintext=b"x")["CiphertextBlob"]
             assert blob[2:2 + blob[1]].decode() == case["name"]
             assert kms.decrypt(CiphertextBlob=blob)["KeyId"] == ARN + "key/" + key_id
+            for name in case["name"].replace("-f0", "-e0"), "cards#%id-" + key_id:
+                renamed = b"N%c%s" % (len(name), name.encode()) + blob[2 + blob[1]:]
+                with raises("NotFound"):
+                    kms.decrypt(CiphertextBlob=renamed)
 
 
 def test_a_user_has_the_same_key_as_in_the_sdks(agent: Agent, kms: Any) -> None:
     cases = [(case["id"], case["name"]) for case in VECTORS["spellings"]]
-    for case in json.loads((harness.ROOT / "tests/vectors/user-ids.json").read_text())["cases"]:
-        user = re.sub(b"[^a-z0-9._-]", lambda m: b"~%02x" % m[0][0], str(case["id"]).encode()).decode()
-        if case["name"] == "users":
-            cases.append(("users~" + user, case["key"]))
+    users = json.loads((harness.ROOT / "tests/vectors/user-ids.json").read_text())["cases"]
+    users = [(str(case["id"]), case["key"]) for case in users if case["name"] == "users"]
+    users += [(user, "users#" + user) for user in ("bob@x.com", "bob~40x.com", "bob=40x.com")]
+    page = (harness.ROOT / "docs/developers/aws-kms.md").read_text()
+    python, javascript = re.findall('(?m)^    ("alias/wallet~" .*)', page)
+    script = f"for (const user of JSON.parse(fs.readFileSync(0))) console.log({javascript})"
+    spelled = subprocess.run(["node", "-e", script], input=json.dumps([user for user, _ in users]),
+                             text=True, capture_output=True, check=True, timeout=harness.DEADLINE_S)
+    for (user, name), key_id in zip(users, spelled.stdout.split(), strict=True):
+        assert eval(python, {"re": re, "user": user}) == key_id
+        cases.append((key_id.replace("alias/wallet", "users", 1), name))
+    with raises("NotFound"):  # A URL encoder leaves the ~ as it is.
+        kms.get_public_key(KeyId="users~bob~40x.com")
     for key_id, name in cases:
         found = kms.get_public_key(KeyId="alias/" + key_id)
         assert found["PublicKey"][-65:] == agent.call("KeyService/GetPublicKey", name=name).public_key
         assert found["KeyId"] == ARN + "key/" + key_id
     blob = kms.encrypt(KeyId="cards#Ada", Plaintext=b"x")["CiphertextBlob"]
-    assert kms.decrypt(CiphertextBlob=blob, KeyId="cards~~41da")["KeyId"] == ARN + "key/cards~~41da"
+    assert kms.decrypt(CiphertextBlob=blob, KeyId="cards~=41da")["KeyId"] == ARN + "key/cards~=41da"
 
 
 def test_create_key_stores_nothing(agent: Agent, kms: Any) -> None:
@@ -132,6 +146,25 @@ def test_macs(agent: Agent, kms: Any) -> None:
                           ("aws/hmac-sha256", "Validation")):
         with raises(error):
             kms.verify_mac(KeyId=key_id, Mac=mac, **MAC)
+
+
+def test_a_mac_outlives_an_activation(make_node: Any, tmp_path: pathlib.Path) -> None:
+    node = make_node()
+    with deploy(node, tmp_path, "hooks hmac-sha256 versions=1-4 current=3 retired=1",
+                "many hmac-sha256 versions=1-9 current=9") as agent, client(agent) as kms:
+        def verify(key: str, version: int, suffix: str = "") -> None:
+            mac = kms.generate_mac(KeyId=f"{key}:{version}", **MAC)["Mac"]
+            assert kms.verify_mac(KeyId=f"alias/{key}{suffix}", Mac=mac, **MAC)["MacValid"]
+
+        for key, version in ("hooks", 2), ("hooks", 3), ("hooks", 4), ("many", 2):
+            verify(key, version)
+        for wrong in ("hooks", 2, ":3"), ("many", 1, ""):
+            with raises("KMSInvalidMac"):
+                verify(*wrong)
+        mac = kms.generate_mac(KeyId="hooks:2", **MAC)["Mac"]
+        run("--dev-dir", node.dir, "key", "disable", "hooks", "--version", 2)
+        with raises("KMSInvalidMac"):
+            kms.verify_mac(KeyId="hooks", Mac=mac, **MAC)
 
 
 def test_re_encrypt(kms: Any) -> None:
@@ -190,12 +223,16 @@ def test_ids_outlive_a_rotation_and_a_loss(make_node: Any, tmp_path: pathlib.Pat
         port = Port(agent)
         new = port.call("CreateKey", **NEW_WALLET)["KeyMetadata"]["KeyId"]
         assert (old[28:30], new[28:30]) == ("01", "02") and public_key(port, old) == wallets[old]
+        through_socket = agent.call("KeyService/GetPublicKey", name="aws/secp256k1#%id-" + old)
+        assert through_socket.public_key == wallets[old][-65:]
         wallets[new] = public_key(port, new)
         moved = port.call("ReEncrypt", CiphertextBlob=blob, DestinationKeyId=cipher)["CiphertextBlob"]
     lose_data(node)
     backward = {"CiphertextBlob": moved, "DestinationKeyId": cipher}
     with release("1-2 current=1") as agent:
-        assert Port(agent).error("ReEncrypt", backward) == "KMSInvalidState"  # Only Rewrap refuses it.
+        for context in {}, {"a": "b"}:
+            request = {**backward, "DestinationEncryptionContext": context}
+            assert Port(agent).error("ReEncrypt", request) == "KMSInvalidState"
         assert {key_id: public_key(Port(agent), key_id) for key_id in wallets} == wallets
     with release("1 current=1") as agent:
         assert Port(agent).error("Sign", {**SIGN, "KeyId": new}) == "NotFound"

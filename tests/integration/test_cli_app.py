@@ -100,6 +100,17 @@ def test_the_life_of_a_key() -> None:
     assert "init, pin, show, check or key." in ctl("app", USAGE)
 
 
+def test_ids_of_create_key_do_not_move() -> None:
+    ctl("app init --new")
+    for kind, step in ("secp256k1", "move the funds"), ("hmac-sha256", "the MACs"), ("xaes-256-gcm", ""):
+        ctl(f"app key add aws/{kind} --type {kind} --per-user")
+        ctl(f"app key rotate aws/{kind}")
+        for words in f"activate aws/{kind}", f"retire aws/{kind} --version 1":
+            text = ctl(f"app key {words}")
+            assert ("ids do not move" in text) == bool(step)
+            assert step in text and "Every user" not in text
+
+
 @pytest.mark.parametrize("mark, end", [("", "\n"), ("\ufeff", "\r\n"), ("", "\r")])
 def test_an_edit_changes_only_its_line(mark: str, end: str) -> None:
     lines = ["format=1", "", "# About m.", '  export key = "m age versions=1 current=1"\t# Ada',
@@ -249,7 +260,7 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         assert not re.search("generation|registry", ctl(f"{init} {measured}"))
         assert FILE.read_text() == pathlib.Path("unproved").read_text()
         signer = json.loads(ctl("app show --json"))["signer"]
-        ctl("app key add users --type secp256k1 --per-user")
+        ctl("app key add aws/secp256k1 --type secp256k1 --per-user")
         ctl("app key add cards --type xaes-256-gcm")
         rpc = f"--rpc-url {net.state['rpc_url']}"
         ctl("app init --new --app tutorial")
@@ -267,6 +278,7 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         assert net.state["rpc_url"] not in unmeasured and '--measurement "$MEASUREMENT"' in unmeasured
         check = f"app check --cluster kms.cluster {measured}"
         text = ctl(check, OTHER)
+        assert "Existing ids of aws/secp256k1 do not move" in text
         assert "Derived keys stay in generation 0" in text and measured in text
         steps = re.findall("(?m)^  (?:novakmsctl (.*)|# Commit.*)", text)
         assert [" ".join(step.split()[1:3]) or "deploy" for step in steps] == [
@@ -279,8 +291,8 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
             ctl(f"{check} --strict", OTHER if commands else DONE)
         assert entries()[-5:] == [
             "signer_generation=1", "derive_generation=0", "derive_kdf=nova-v2",
-            "key='cards xaes-256-gcm versions=1@0,2@1 current=2 retired=1'",
-            "key='users secp256k1 per-user versions=1@0,2@1 current=2 retired=1'"]
+            "key='aws/secp256k1 secp256k1 per-user versions=1@0,2@1 current=2 retired=1'",
+            "key='cards xaes-256-gcm versions=1@0,2@1 current=2 retired=1'"]
 
         net.append_generation(2, "0x" + "22" * 32, "0x" + "33" * 32, "0x" + "44" * 32)
         ctl(check)  # That entry does not descend from the master secret.

@@ -136,6 +136,10 @@ bool agent_app_has_conflict(const struct agent_app *app, const struct app_key *k
     return app->has_conflict[key - file_of(app)->keys];
 }
 
+uint32_t agent_app_ended_version(const struct agent_app *app, const struct app_key *key) {
+    return guard_ended_version(&(struct guard){ file_of(app), app->upstream->memory->seen }, key);
+}
+
 void agent_app_close(struct agent_app *app) {
     uv_close((uv_handle_t *)&app->timer, NULL);
 }

@@ -29,5 +29,7 @@ void agent_app_resume(struct agent_app *app);
 void agent_app_note(void *ctx, const struct keeper_note *note);
 /* Returns true if the last check of a key of the file has found another key, which makes its calls fail. */
 bool agent_app_has_conflict(const struct agent_app *app, const struct app_key *key);
+/* Returns the newest version of a key of the file that is retired or was seen disabled, or 0. */
+uint32_t agent_app_ended_version(const struct agent_app *app, const struct app_key *key);
 /* *app must stay valid for one more loop iteration. */
 void agent_app_close(struct agent_app *app);

@@ -15,6 +15,8 @@
 #define CONTENT_TYPE "application/x-amz-json-1.1"
 /* Far above any valid request, so that an oversized plaintext gets an error in AWS's format. */
 #define BODY_BYTES_MAX ((size_t)2 * 1024 * 1024)
+/* Bounds the calls that one wrong MAC causes. */
+#define MAC_TRY_COUNT_MAX 8u
 
 /* One call for a request, in its exchange's arena. */
 struct job {
@@ -22,8 +24,9 @@ struct job {
     const struct agent_aws *aws;
     struct aws_file file;
     struct aws_request request;
-    struct job *next; /* For a ReEncrypt in two calls: encrypts what this job decrypts. */
-    bool is_rewrap;   /* A ReEncrypt in one call. */
+    struct job *next;   /* For a ReEncrypt in two calls: encrypts what this job decrypts. */
+    bool is_rewrap;     /* A ReEncrypt in one call. */
+    uint32_t try_count; /* Versions that have rejected the MAC. */
     enum named_key_type type;
     const struct app_key *declared; /* With --app. */
     const struct agent_key *listed; /* With --key. */
@@ -76,12 +79,10 @@ static void refuse(struct http_exchange *x, struct aws_error *error, struct rc r
     respond(x, error->type == NULL ? 500 : 400, aws_response_error(error, buffer));
 }
 
-/* The node refuses to move a blob to an older version, as an image with an older file would ask it to. */
-static bool rewraps_backward(const struct job *job) {
-    struct named_key_id header = { 0 };
-    return job->is_rewrap &&
-           named_key_read_header(job->request.source->input, &header).err == E_OK &&
-           header.version > job->request.current_version;
+/* Returns true if the request's version was only a guess at a MAC's, and has turned out to be disabled. */
+static bool has_tried_ended_version(const struct job *job) {
+    return job->try_count > 0 &&
+           job->request.current_version <= agent_app_ended_version(job->aws->app, job->declared);
 }
 
 static const char *error_type_of(const struct job *job, const struct status *why) {
@@ -102,8 +103,11 @@ static const char *error_type_of(const struct job *job, const struct status *why
         return "KMSInvalidMacException";
     }
     if (why->code == STATUS_FAILED_PRECONDITION && job->declared != NULL &&
-        (agent_app_has_conflict(job->aws->app, job->declared) || rewraps_backward(job))) {
+        agent_app_has_conflict(job->aws->app, job->declared)) {
         return "KMSInvalidStateException";
+    }
+    if (why->code == STATUS_FAILED_PRECONDITION && has_tried_ended_version(job)) {
+        return "KMSInvalidMacException";
     }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
         return NULL;
@@ -160,6 +164,8 @@ static RC read_result(const struct job *job, const void *answer, struct aws_resu
     case AWS_CREATE_KEY:
         return read_description(answer, out);
     case AWS_VERIFY_MAC:
+        out->mac_version = ((const Novakms__V1__VerifyMacResponse *)answer)->version;
+        break;
     case AWS_LIST_KEYS:
     case AWS_LIST_ALIASES:
     case AWS_GENERATE_RANDOM:
@@ -238,8 +244,31 @@ static RC finish(const struct job *job, const struct agent_outcome *outcome,
     return OK;
 }
 
+/* AWS's MACs do not name their version. If the id names none either, the current version is tried first, and then the
+ * file's others from the newest down. Returns true if it has selected the next. Only a rejection leads on. */
+static bool select_next_mac_version(struct job *job, const struct agent_outcome *outcome) {
+    const struct app_key *key = job->declared;
+    if (job->request.operation != AWS_VERIFY_MAC || key == NULL || job->request.id.version != 0 ||
+        outcome->answer != NULL || outcome->why.code != STATUS_INVALID_ARGUMENT ||
+        job->try_count + 1 == MAC_TRY_COUNT_MAX) {
+        return false;
+    }
+    uint32_t next = job->try_count == 0 ? key->newest_version : job->request.current_version - 1;
+    next -= next == key->current_version ? 1 : 0;
+    if (next <= agent_app_ended_version(job->aws->app, key)) {
+        return false;
+    }
+    job->try_count++;
+    job->request.current_version = next;
+    return true;
+}
+
 static void ended_cb(void *ctx, const struct agent_outcome *outcome) {
-    const struct job *job = ctx;
+    struct job *job = ctx;
+    if (select_next_mac_version(job, outcome)) {
+        call_cluster(job);
+        return;
+    }
     struct aws_error error = { 0 };
     const struct rc rc = finish(job, outcome, &error);
     if (rc.err != E_OK) {
@@ -363,8 +392,9 @@ static const struct agent_options *options_of(const struct job *job) {
     return job->aws->app->upstream->options;
 }
 
-static bool find_declared(const void *file, struct span name, uint32_t version,
+static bool find_declared(const void *ctx, struct span name, uint32_t version,
                           struct aws_declared *out) {
+    const struct app_file *file = ctx;
     const struct app_key *key = app_file_find(file, name);
     if (key == NULL || version > key->newest_version) {
         return false;
@@ -372,8 +402,8 @@ static bool find_declared(const void *file, struct span name, uint32_t version,
     *out = (struct aws_declared){ .type = key->type,
                                   .is_per_user = key->is_per_user,
                                   .current_version = key->current_version,
-                                  .generation = app_key_generation(
-                                      key, version != 0 ? version : key->current_version) };
+                                  .scope = guard_scope_of(
+                                      file, key, version != 0 ? version : key->current_version) };
     return true;
 }
 
@@ -396,10 +426,10 @@ static RC find_key(struct job *job, struct aws_error *error) {
         return OK;
     }
     if (aws_created_is_uuid(parent)) { /* A new key of that name would be another wallet. */
-        return AWS_FAIL(
-            error, "NotFound",
-            "no key has this id. If CreateKey returned it, it is mistyped, belongs to "
-            "another app, or needs an application file that declares its key and version");
+        return AWS_FAIL(error, "NotFound",
+                        "no key has this id. If CreateKey returned it, it is mistyped, belongs to "
+                        "another app or cluster, or needs an application file that declares its "
+                        "key and version");
     }
     if (o->app != NULL) {
         return AWS_FAIL(error, "NotFound",
@@ -432,6 +462,21 @@ static RC prepare(struct job *job, struct aws_error *error) {
     return OK;
 }
 
+/* An image with an older file would undo a newer image's work, and the blob would be lost when its version is retired. */
+static RC check_direction(const struct job *from, const struct job *to, struct aws_error *error) {
+    struct named_key_id header = { 0 };
+    if (to->declared != NULL && to->declared == from->declared &&
+        named_key_read_header(from->request.input, &header).err == E_OK &&
+        header.version > to->request.current_version &&
+        header.version <= to->declared->newest_version) {
+        return AWS_FAIL(error, "KMSInvalidState",
+                        "the blob has version %" PRIu32
+                        ", which is newer than the application file's current version",
+                        header.version);
+    }
+    return OK;
+}
+
 /* Rewrap keeps the plaintext in the node, but can change neither the key nor the context. */
 static RC re_encrypt(struct job *job, struct aws_error *error) {
     struct job *first = arena_take(job->request.arena, sizeof(*first));
@@ -440,6 +485,7 @@ static RC re_encrypt(struct job *job, struct aws_error *error) {
         (struct job){ .x = job->x, .aws = job->aws, .request = *job->request.source, .next = job };
     TRY(prepare(first, error));
     TRY(prepare(job, error));
+    TRY(check_direction(first, job, error));
     job->is_rewrap = span_equal(first->request.id.name, job->request.id.name) &&
                      span_equal(first->request.context, job->request.context);
     call_cluster(job->is_rewrap ? job : first);
@@ -494,7 +540,7 @@ static RC serve(struct job *job, struct aws_error *error) {
     }
     if (operation ==
         AWS_CREATE_KEY) { /* It then describes the new key, which shows that its version is enabled. */
-        uint8_t random[AWS_CREATED_BYTES];
+        uint8_t random[CREATED_ID_BYTES];
         TRY(random_bytes(random, sizeof(random)));
         TRY(aws_created_make(&job->request, random, error));
     }

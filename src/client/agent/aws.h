@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The route of --aws-kms-port: the AWS KMS JSON API for the keys of --app or --key, and their children. A request
- * makes at most one call, except for a ReEncrypt to another key or context, and changes no key. Runs on the worker thread. */
+ * makes at most one call, except for a ReEncrypt to another key or context and a VerifyMac that tries several
+ * versions. It changes no key. Runs on the worker thread. */
 #pragma once
 
 #include "agent/app.h"

@@ -65,9 +65,10 @@ static bool is_plain(uint8_t c) {
 }
 
 /* Removes one byte of a ~USER from text, which is not empty. A byte has only one spelling, so an application that
- * does not escape its users' ids still gives none of them the key of a plain id. */
+ * does not escape its users' ids still gives none of them the key of a plain id. The escape is =, because URL
+ * encoders escape it too. They leave a ~ as it is, so with that escape one user could spell another's id. */
 static RC take_user_byte(struct span *text, uint8_t *out) {
-    const bool is_escaped = take_prefix(text, "~");
+    const bool is_escaped = take_prefix(text, "=");
     struct reader r = { text->ptr, text->len };
     struct span digits = SPAN_EMPTY;
     if (is_escaped) {
@@ -81,7 +82,7 @@ static RC take_user_byte(struct span *text, uint8_t *out) {
     return is_plain(*out) == is_escaped ? ERR(MALFORMED) : OK;
 }
 
-/* Appends #CONTEXT for the USER of NAME~USER. A context with a % may belong to no user id. In its spelling, ~~ stands
+/* Appends #CONTEXT for the USER of NAME~USER. A context with a % may belong to no user id. In its spelling, == stands
  * for the %, and says that the text is the context itself. */
 static RC read_user(struct span text, struct writer *name) {
     uint8_t bytes[AWS_KEY_ID_BYTES_MAX];
@@ -90,7 +91,7 @@ static RC read_user(struct span text, struct writer *name) {
     ENSURE(text.len > 0, MALFORMED);
     while (text.len > 0) {
         uint8_t c = '%';
-        if (take_prefix(&text, "~~")) {
+        if (take_prefix(&text, "==")) {
             is_context = true;
         } else {
             TRY(take_user_byte(&text, &c));

@@ -190,7 +190,7 @@ static RC read_key_id(const struct parser *p) {
         return AWS_FAIL(
             p->error, "NotFound",
             "%s must be NAME, alias/NAME or an ARN, then [:VERSION], then ~USER or "
-            "#CONTEXT. In USER, write bytes other than a-z 0-9 . _ - as ~ and two lower-case "
+            "#CONTEXT. In USER, write bytes other than a-z 0-9 . _ - as = and two lower-case "
             "hex digits. CONTEXT is printable ASCII without space, : or #",
             field_names[p->key.id]);
     }
@@ -283,6 +283,13 @@ static RC read_re_encrypt(const struct parser *p) {
     };
     TRY(read_decrypt(&from));
     TRY(read_key_id(&to));
+    /* The blob chooses its key, so one user could submit another's blob and receive its data. */
+    if (!has(p, SOURCE_KEY_ID) && child_name_has_context(source->id.name) &&
+        !span_equal(source->id.name, p->out->id.name)) {
+        return AWS_FAIL(p->error, "Validation",
+                        "SourceKeyId is required to move a blob from a user's key, or a key of "
+                        "CreateKey, to another key");
+    }
     /* Only an SDK can have encrypted that much. Decrypt would refuse the new blob. */
     if (AWS_BLOB_HEADER_BYTES + p->out->id.name.len + source->input.len > BLOB_BYTES_MAX) {
         return AWS_FAIL(p->error, "Validation", "the new CiphertextBlob would exceed %u bytes",

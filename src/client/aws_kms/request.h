@@ -6,6 +6,7 @@
 #include "aws_kms/key.h"
 #include "base/arena.h"
 #include "base/status.h"
+#include "formats/created_id.h"
 
 #define AWS_MARKER_MAX 1024u
 
@@ -39,8 +40,8 @@ struct aws_error {
 struct aws_declared {
     enum named_key_type type;
     bool is_per_user;
-    uint32_t current_version; /* 0: all versions are retired. */
-    uint32_t generation;      /* Of the version that was asked for. */
+    uint32_t current_version;      /* 0: all versions are retired. */
+    struct created_id_scope scope; /* Of the version that was asked for. */
 };
 
 struct aws_file {

@@ -200,6 +200,8 @@ static RC put_result(struct json *j, const struct aws_request *request,
         put_text(j, "MacAlgorithm", spec->algorithm);
         return put_mac(j, result->signature);
     case AWS_VERIFY_MAC:
+        /* An empty message parses as any response, and must not count as a verification. */
+        ENSURE(result->mac_version == aws_signing_version(request), MALFORMED);
         put_text(j, "MacAlgorithm", spec->algorithm);
         put_raw(j, "MacValid", "true");
         return OK;

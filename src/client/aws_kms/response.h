@@ -15,6 +15,7 @@ struct aws_result {
     struct span ciphertext;
     struct span signature; /* Or the MAC, as the node returns it. */
     struct span public_key;
+    uint32_t mac_version; /* That has verified the MAC. */
     uint32_t newest_version;
     uint32_t lowest_enabled_version;
     uint64_t created_unix_ms;

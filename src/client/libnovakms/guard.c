@@ -89,6 +89,46 @@ char *guard_select(const struct app_key *key, uint32_t version, struct span cont
     return out;
 }
 
+struct created_id_scope guard_scope_of(const struct app_file *file, const struct app_key *key,
+                                       uint32_t version) {
+    return (struct created_id_scope){ file->chain_id, file->kms_registry, file->app_id,
+                                      app_key_generation(key, version) };
+}
+
+/* A key of the AWS port's CreateKey has one name and one version. Any other spelling of its id would be another
+ * wallet, so a per-user key aws/TYPE has no other children, and no other key has such a child. */
+static RC read_created_id(const struct guard *guard, struct guard_call *call, const char *name,
+                          struct status *why) {
+    const struct app_key *key = call->key;
+    const struct span context = span_str(name + strlen(key->name));
+    const struct span prefix = SPAN_LIT(CREATED_ID_CONTEXT_PREFIX);
+    if (!span_has_prefix(context, prefix)) {
+        if (context.len > 0 && key->is_per_user &&
+            created_id_is_parent(span_str(key->name), key->type)) {
+            return FAIL(why, NOT_FOUND,
+                        "name: %s has only the keys of CreateKey, and no users. Pass the name "
+                        "%s%sUUID, as to signer(); on the AWS port, pass the UUID",
+                        key->name, key->name, CREATED_ID_CONTEXT_PREFIX);
+        }
+        return OK;
+    }
+    struct created_id id = { 0 };
+    uint8_t bytes[CHILD_NAME_BYTES_MAX];
+    struct writer canonical = { bytes, 0, sizeof(bytes) };
+    const struct span text = { context.ptr + prefix.len, context.len - prefix.len };
+    const bool is_uuid = created_id_parse(text, &id).err == E_OK;
+    call->id_version = created_id_version(&id);
+    const struct created_id_scope scope = guard_scope_of(guard->file, key, call->id_version);
+    if (!is_uuid || created_id_type(&id) != key->type || !created_id_is_valid(&id, &scope) ||
+        created_id_write_name(&id, &canonical).err != E_OK ||
+        !span_equal(writer_span(&canonical), span_str(name))) {
+        return FAIL(why, NOT_FOUND,
+                    "name: is no key of CreateKey. The id is mistyped, is not in lower case, or "
+                    "belongs to another key, app or cluster");
+    }
+    return OK;
+}
+
 static RC find_key(const struct guard *guard, struct guard_call *call, const char *name,
                    struct status *why) {
     const struct span parent = child_name_parent(span_str(name));
@@ -106,7 +146,7 @@ static RC find_key(const struct guard *guard, struct guard_call *call, const cha
             "name: the application file has no key %.*s; add it with novakmsctl app key add",
             (int)parent.len, (const char *)parent.ptr);
     }
-    return OK;
+    return read_created_id(guard, call, name, why);
 }
 
 /* ---- Versions ---- */
@@ -144,6 +184,10 @@ static RC use_version(const struct guard *guard, struct guard_call *call, uint32
                     "name: %s is a per-user key, and the call names no user. Pass the user's id",
                     call->key->name);
     }
+    if (call->id_version != 0 && version != call->id_version) {
+        return FAIL(why, INVALID, "version: this key of CreateKey has only version %" PRIu32,
+                    call->id_version);
+    }
     TRY(check_version(guard, call, version, why));
     call->version = version;
     *name_field(&call->bound.base) =
@@ -151,10 +195,12 @@ static RC use_version(const struct guard *guard, struct guard_call *call, uint32
     return OK;
 }
 
-/* For a field in which 0 means the current version. */
+/* For a field in which 0 means the id's version, or else the current one. */
 static RC use_named(const struct guard *guard, struct guard_call *call, uint32_t *version,
                     struct status *why) {
-    *version = *version == 0 ? call->key->current_version : *version;
+    if (*version == 0) {
+        *version = call->id_version != 0 ? call->id_version : call->key->current_version;
+    }
     return use_version(guard, call, *version, why);
 }
 
@@ -300,6 +346,7 @@ static RC read_mac(Novakms__V1__VerifyMacRequest *request, struct status *why) {
 static RC bind_verify_mac(const struct guard *guard, struct guard_call *call, struct status *why) {
     Novakms__V1__VerifyMacRequest *request = &call->bound.verify_mac;
     TRY(check_type(call, NAMED_KEY_HMAC_SHA256, why));
+    request->version = request->version == 0 ? call->id_version : request->version;
     const bool is_from_header = request->version == 0;
     TRY(read_mac(request, why));
     if (is_from_header && request->version > call->key->newest_version) {

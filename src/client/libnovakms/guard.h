@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "crypto/child_name.h"
+#include "formats/created_id.h"
 #include "libnovakms/app_file.h"
 
 /* What a client has seen of a key's disables. A loss or a restore may undo a disable; only an enable ends it here.
@@ -39,6 +40,7 @@ struct guard_call {
     const struct guard_method *row;
     const struct app_key *key; /* NULL: the call names none. */
     uint32_t version;          /* That the response must name. */
+    uint32_t id_version;       /* The only version of a key of the AWS port's CreateKey. 0: any. */
     uint32_t try_count;        /* Versions that have not opened an age file. */
     bool
         has_met_disable; /* guard_bind refused a disabled version, or guard_check saw the node do so. */
@@ -82,6 +84,9 @@ bool guard_tries_next(const struct guard *guard, struct guard_call *call,
  * what fits into the key's name. */
 char *guard_select(const struct app_key *key, uint32_t version, struct span context,
                    char out[static GUARD_NAME_BYTES]);
+/* Returns what the ids of CreateKey for a version of the key are bound to. */
+struct created_id_scope guard_scope_of(const struct app_file *file, const struct app_key *key,
+                                       uint32_t version);
 /* Returns the name of the key that a request of KeyService uses or changes, borrowed; or NULL. */
 const char *guard_name_of(const ProtobufCMessage *request);
 /* INVALID, with *why, if a key's name has a selector. */

@@ -7,15 +7,14 @@
 #include "test.h"
 
 #define ARN "arn:aws:kms:us-east-1:000000001001:"
-#define WALLET "f0f1f2f3-f4f5-46f7-b8f9-faf201a8f8c6"
-#define SECOND "f0f1f2f3-f4f5-46f7-b8f9-faf202d5d3f0"
-#define CIPHER "f0f1f2f3-f4f5-46f7-b8f9-faf100702333"
+#define WALLET "f0f1f2f3-f4f5-46f7-b8f9-faf201456cc4"
+#define SECOND "f0f1f2f3-f4f5-46f7-b8f9-faf202981815"
+#define CIPHER "f0f1f2f3-f4f5-46f7-b8f9-faf100daf0d2"
 #define CREATE_WALLET "{\"KeySpec\":\"ECC_SECG_P256K1\",\"KeyUsage\":\"SIGN_VERIFY\"}"
 
 static struct arena arena;
 static struct aws_request request;
 static struct aws_error error;
-static uint64_t app_id;
 static struct aws_declared
     wallets; /* aws/secp256k1. Its version 2 and later ones have this generation. */
 static const char *other_name;
@@ -24,11 +23,11 @@ static bool find(const void *ctx, struct span name, uint32_t version, struct aws
     (void)ctx;
     if (span_equal(name, SPAN_LIT("aws/secp256k1"))) {
         *out = wallets;
-        out->generation =
-            (version == 0 ? wallets.current_version : version) > 1 ? wallets.generation : 0;
+        out->scope.generation =
+            (version == 0 ? wallets.current_version : version) > 1 ? wallets.scope.generation : 0;
         return true;
     }
-    *out = (struct aws_declared){ NAMED_KEY_XAES_256_GCM, true, 7, 3 };
+    *out = (struct aws_declared){ NAMED_KEY_XAES_256_GCM, true, 7, { .generation = 3 } };
     return span_equal(name, SPAN_LIT("aws/xaes-256-gcm")) || span_equal(name, span_str(other_name));
 }
 
@@ -38,8 +37,7 @@ static const struct aws_file *file;
 static int set_up(void **state) {
     (void)state;
     arena_init(&arena, (size_t)16 << 20);
-    app_id = 1001;
-    wallets = (struct aws_declared){ NAMED_KEY_SECP256K1, true, 1, 1 };
+    wallets = (struct aws_declared){ NAMED_KEY_SECP256K1, true, 1, { .generation = 1 } };
     other_name = "aws/p256";
     file = &declared;
     return 0;
@@ -54,7 +52,7 @@ static int tear_down(void **state) {
 static RC parse(const char *target, const char *body) {
     request = (struct aws_request){ .arena = &arena,
                                     .file = file,
-                                    .id = { .account = app_id, .region = SPAN_LIT("us-east-1") } };
+                                    .id = { .account = 1001, .region = SPAN_LIT("us-east-1") } };
     error = (struct aws_error){ 0 };
     return aws_request_read(&request, span_str(target), span_str(body), &error);
 }
@@ -79,7 +77,7 @@ static const char *resolve(const char *id) {
 }
 
 static const char *create(const char *body) {
-    uint8_t random[AWS_CREATED_BYTES];
+    uint8_t random[CREATED_ID_BYTES];
     for (size_t i = 0; i < sizeof(random); i++) {
         random[i] = (uint8_t)(0xf0 + i);
     }
@@ -92,16 +90,17 @@ static void test_spellings(void **state) {
     static const char *const pairs[][2] = {
         { "w~alice", "w#alice/0" },
         { "alias/w:2~a-b_c.9", "w#a-b_c.9/2" },
-        { ARN "key/a/b~~41da~40x", "a/b#Ada@x/0" },
-        { "w~did~3a1~23~00", "w#did%3A1%23%00/0" },
-        { "w~100~25", "w#100%25/0" },
-        { "w~100~~", "w#100%/0" },
+        { ARN "key/a/b~=41da=40x", "a/b#Ada@x/0" },
+        { "w~did=3a1=23=00", "w#did%3A1%23%00/0" },
+        { "w~100=25", "w#100%25/0" },
+        { "w~100==", "w#100%/0" },
         { "w#a~62", "w#a~62/0" },
         { "w:2#~", "w#~/2" },
     };
-    static const char *const refused[] = { "w~",    "~a",    "w~Alice", "w~~61",   "w~~3A",
-                                           "w~a~4", "w~a~",  "w~~0x",   "w~a#b",   "w~a:1",
-                                           "w:~a",  "w@0~a", "w~a/b",   "w~~~~3a", "alias/" };
+    static const char *const refused[] = { "w~",    "~a",    "w~Alice",       "w~=61",
+                                           "w~=3A", "w~a=4", "w~bob~40x.com", "w~a=",
+                                           "w~=0x", "w~a#b", "w~a:1",         "w:~a",
+                                           "w@0~a", "w~a/b", "w~===3a",       "alias/" };
     for (size_t i = 0; i < TEST_ROWS(pairs); i++) {
         assert_string_equal(resolve(pairs[i][0]), pairs[i][1]);
     }
@@ -128,7 +127,7 @@ static void test_an_id_keeps_its_version(void **state) {
     assert_string_equal(create(CREATE_WALLET), "aws/secp256k1#%id-" SECOND "/2");
     assert_string_equal(resolve(WALLET), "aws/secp256k1#%id-" WALLET "/1");
     assert_string_equal(resolve(ARN "key/" SECOND), "aws/secp256k1#%id-" SECOND "/2");
-    assert_string_equal(resolve("F0F1F2F3-F4F5-46F7-B8F9-FAF201A8F8C6"),
+    assert_string_equal(resolve("F0F1F2F3-F4F5-46F7-B8F9-FAF201456CC4"),
                         "aws/secp256k1#%id-" WALLET "/1");
     assert_string_equal(create("{}"), "aws/xaes-256-gcm#%id-" CIPHER "/0");
     assert_string_equal(resolve(CIPHER), "aws/xaes-256-gcm#%id-" CIPHER "/0");
@@ -158,13 +157,18 @@ static void test_an_id_names_its_key_or_none(void **state) {
     assert_is_plain_name(ARN "alias/" WALLET);
     assert_is_plain_name(WALLET ":2");
     assert_string_equal(resolve("aws/secp256k1#%id-" WALLET), "NotFoundException");
-    assert_string_equal(resolve("aws/secp256k1~~~id-" WALLET), "NotFoundException");
-    assert_string_equal(resolve("aws/secp256k1~~25id-" WALLET), "aws/secp256k1#%25id-" WALLET "/0");
-    wallets.generation = 2;
+    assert_string_equal(resolve("aws/secp256k1~==id-" WALLET), "NotFoundException");
+    assert_string_equal(resolve("aws/secp256k1~=25id-" WALLET), "aws/secp256k1#%25id-" WALLET "/0");
+    wallets.scope.generation = 2;
     assert_is_plain_name(SECOND);
-    app_id = 1002;
-    assert_is_plain_name(WALLET);
-    app_id = 1001;
+    const struct created_id_scope others[] = { { .app_id = 1 },
+                                               { .chain_id = 1 },
+                                               { .kms_registry = { { 1 } } } };
+    for (size_t i = 0; i < TEST_ROWS(others); i++) {
+        wallets.scope = others[i];
+        assert_is_plain_name(WALLET);
+    }
+    wallets.scope = (struct created_id_scope){ 0 };
     other_name = WALLET;
     assert_string_equal(resolve(WALLET), "KMSInvalidStateException");
     assert_string_equal(resolve("alias/" WALLET), WALLET "/0");

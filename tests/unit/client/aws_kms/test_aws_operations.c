@@ -8,7 +8,8 @@
 #define ARN "arn:aws:kms:us-east-1:000000001001:"
 #define TAG "BQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4fICEiIyQ="
 #define MAC_OF "'KeyId':'a','Message':'eA==','MacAlgorithm':"
-#define BLOB "'CiphertextBlob':'TgFhAQAA'" /* Of the key a. */
+#define BLOB "'CiphertextBlob':'TgFhAQAA'"           /* Of the key a. */
+#define USERS_BLOB "'CiphertextBlob':'TgNhI2IBAAA='" /* Of the key a#b. */
 #define CIPHER NAMED_KEY_XAES_256_GCM
 #define HMAC NAMED_KEY_HMAC_SHA256
 
@@ -25,6 +26,9 @@ static struct row {
     { "a_mac_of_a_cipher", "GenerateMac", CIPHER, MAC_OF "'HMAC_SHA_256'", "InvalidKeyUsage" },
     { "a_valid_mac", "VerifyMac", HMAC, MAC_OF "'HMAC_SHA_256','Mac':'" TAG "'",
       "'MacValid':true" },
+    { "a_verdict_of_another_version", "VerifyMac", HMAC,
+      "'KeyId':'a:2','Message':'eA==','MacAlgorithm':'HMAC_SHA_256','Mac':'" TAG "'",
+      "KMSInternal" },
     { "a_short_mac", "VerifyMac", HMAC, MAC_OF "'HMAC_SHA_256','Mac':'eA=='", "KMSInvalidMac" },
     { "no_public_key", "GetPublicKey", HMAC, "'KeyId':'a'", "InvalidKeyUsage" },
     { "a_mac_key", "DescribeKey", HMAC, "'KeyId':'a:1'",
@@ -34,6 +38,12 @@ static struct row {
       "{'KeyId':'" ARN "key/b~c','SourceKeyId':'" ARN "key/a'" },
     { "another_source", "ReEncrypt", CIPHER, BLOB ",'DestinationKeyId':'a','SourceKeyId':'b'",
       "IncorrectKey" },
+    { "to_another_user", "ReEncrypt", CIPHER, USERS_BLOB ",'DestinationKeyId':'a~c'",
+      "SourceKeyId is required" },
+    { "to_the_same_user", "ReEncrypt", CIPHER, USERS_BLOB ",'DestinationKeyId':'a~b'",
+      "'CiphertextBlob'" },
+    { "from_a_named_user", "ReEncrypt", CIPHER,
+      USERS_BLOB ",'DestinationKeyId':'a~c','SourceKeyId':'a~b'", "'CiphertextBlob'" },
     { "no_destination", "ReEncrypt", CIPHER, BLOB, "DestinationKeyId must be" },
     { "a_wrong_context", "ReEncrypt", CIPHER,
       BLOB ",'DestinationKeyId':'a','SourceEncryptionContext':1", "SourceEncryptionContext must" },
@@ -97,6 +107,7 @@ static RC serve(const struct row *row, struct arena *arena, struct span *out,
     const struct aws_result result = { .type = row->type,
                                        .plaintext = { bytes, request.random_len },
                                        .signature = { bytes, sizeof(bytes) },
+                                       .mac_version = 1,
                                        .newest_version = 1 };
     return aws_response_write(&request, &result, out, error);
 }

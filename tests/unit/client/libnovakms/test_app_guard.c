@@ -6,11 +6,16 @@
 #include "test.h"
 
 #define ADDRESS "0x1111111111111111111111111111111111111111"
+#define WALLET_ID "f0f1f2f3-f4f5-46f7-b8f9-faf2016c97c9" /* From tests/vectors/aws-kms.json. */
+#define MAC_ID "f0f1f2f3-f4f5-46f7-b8f9-faf601cccad8"
 #define CARDS_3 "cards@12/xaes-256-gcm"
 
 static const char file_text[] =
     "format=1\nderive_kdf=nova-v2\napp_id=7\nchain_id=8\nkms_app_id=9\napp_registry=" ADDRESS
     "\nkms_registry=" ADDRESS "\nsigner=" ADDRESS "\nsigner_generation=128\nderive_generation=0\n"
+    "key='aws/hmac-sha256 hmac-sha256 per-user versions=1-2@0 current=2'\n"
+    "key='aws/p256 p256 versions=1@0 current=1'\n"
+    "key='aws/secp256k1 secp256k1 per-user versions=1-2@0 current=2'\n"
     "key='cards xaes-256-gcm versions=1-2@0,3@12,4@128 current=3 retired=1'\n"
     "key='gone ed25519 versions=1-2@0 retired=1-2'\n"
     "key='inbox age versions=1-2@0,3@1 current=2 retired=1'\n"
@@ -19,7 +24,7 @@ static const char file_text[] =
     "key='users secp256k1 per-user versions=1-2@0,3@1 current=2 retired=1'\n";
 
 static struct app_file file;
-static struct guard_seen seen[6];
+static struct guard_seen seen[9];
 static const struct guard guard = { &file, seen };
 static struct arena arena;
 static struct guard_call call;
@@ -227,6 +232,38 @@ static void test_verify_mac(void **state) {
         assert_true((guard_check(&guard, &call, &response.base, &why).err == E_OK) ==
                     (version == row->sent_version));
     }
+}
+
+static void test_a_created_key_has_one_name_and_one_version(void **state) {
+    (void)state;
+    static const char *const methods[] = { "Sign", "GetPublicKey", "SignSchnorr", "GetSchnorrKey" };
+    static const char *const others[] = {
+        "aws/secp256k1#%id-e0f1f2f3-f4f5-46f7-b8f9-faf2016c97c9", /* Mistyped. */
+        "aws/secp256k1#%id-F0F1F2F3-F4F5-46F7-B8F9-FAF2016C97C9",
+        "aws/secp256k1#%id-f0f1f2f3-f4f5-46f7-b8f9-faf201456cc4", /* A development node's. */
+        "aws/secp256k1#%id-" MAC_ID,
+        "aws/secp256k1#%id-",
+        "aws/secp256k1#" WALLET_ID,
+        "aws/secp256k1#alice",
+        "aws/p256#%id-" WALLET_ID,
+        "users#%id-" WALLET_ID,
+    };
+    for (size_t i = 0; i < TEST_ROWS(methods); i++) {
+        begin(methods[i], "aws/secp256k1#%id-" WALLET_ID, 0);
+        assert_bound("aws/secp256k1@0/secp256k1#%id-" WALLET_ID, 1);
+        begin(methods[i], "aws/secp256k1#%id-" WALLET_ID, 2);
+        assert_refused(STATUS_INVALID_ARGUMENT, "only version 1");
+        for (size_t k = 0; k < TEST_ROWS(others); k++) {
+            begin(methods[i], others[k], 0);
+            assert_refused(STATUS_NOT_FOUND, "of CreateKey");
+        }
+    }
+    uint8_t bare[NAMED_KEY_TAG_BYTES] = { 0 };
+    Novakms__V1__VerifyMacRequest *request = begin("VerifyMac", "aws/hmac-sha256#%id-" MAC_ID, 0);
+    request->mac = (ProtobufCBinaryData){ sizeof(bare), bare };
+    assert_bound("aws/hmac-sha256@0/hmac-sha256#%id-" MAC_ID, 1);
+    begin("Sign", "aws/p256#alice", 0); /* It is not per-user, so CreateKey does not use it. */
+    assert_bound("aws/p256@0/p256#alice", 1);
 }
 
 static void test_create(void **state) {
@@ -490,8 +527,9 @@ static void test_only_a_new_enable_ends_a_disable(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[11 + TEST_ROWS(rows) + TEST_ROWS(mac_rows)] = {
+    struct CMUnitTest tests[12 + TEST_ROWS(rows) + TEST_ROWS(mac_rows)] = {
         cmocka_unit_test(test_no_method_reaches_an_undeclared_key_or_a_selector),
+        cmocka_unit_test(test_a_created_key_has_one_name_and_one_version),
         cmocka_unit_test(test_create),
         cmocka_unit_test(test_an_age_file_tries_each_usable_version),
         cmocka_unit_test(test_a_response_with_another_ciphertext),
@@ -503,7 +541,7 @@ int main(void) {
         cmocka_unit_test(test_a_record_is_shown_as_declared_and_its_disable_stays),
         cmocka_unit_test(test_only_a_new_enable_ends_a_disable),
     };
-    size_t count = 11;
+    size_t count = 12;
     TEST_ADD_ROWS(tests, count, test_request, rows);
     TEST_ADD_ROWS(tests, count, test_verify_mac, mac_rows);
     return cmocka_run_group_tests_name("app_guard", tests, open_file, close_file);

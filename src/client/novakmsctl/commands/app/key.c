@@ -2,6 +2,7 @@
 /* The app key commands, which add, rotate, activate and retire the keys of an application file. */
 #include <inttypes.h>
 
+#include "formats/created_id.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/common/output.h"
@@ -22,6 +23,16 @@ struct retirement {
     const char *condition;   /* "Later, when ..." */
     const char *preparation; /* "First ..." */
 };
+
+const char *ctl_app_id_steps(const struct app_key *key) {
+    if (!key->is_per_user || key->type == NAMED_KEY_XAES_256_GCM ||
+        !created_id_is_parent(span_str(key->name), key->type)) {
+        return NULL;
+    }
+    return key->type == NAMED_KEY_HMAC_SHA256
+               ? "call CreateKey for each user, replace the MACs, and replace the stored id"
+               : "call CreateKey for each user, move the funds, and replace the stored id";
+}
 
 static struct retirement retirement_of(const struct app_key *key) {
     static const char encrypted[] = "all data is encrypted with the new version";
@@ -204,7 +215,10 @@ static void tell_activated(const struct edit *e) {
     if (!e->doc.is_changed) {
         return;
     }
-    if (key->type == NAMED_KEY_XAES_256_GCM) {
+    if (ctl_app_id_steps(key) != NULL) {
+        printf("Only new ids of CreateKey use it. Existing ids do not move:\n%s.\n",
+               ctl_app_id_steps(key));
+    } else if (key->type == NAMED_KEY_XAES_256_GCM) {
         printf("New ciphertexts use it, and existing ones still decrypt.\n");
     } else if (key->type == NAMED_KEY_HMAC_SHA256) {
         printf("The same message gets another MAC. Existing MACs still verify; a bare one needs "
@@ -261,6 +275,10 @@ static void tell_retired(const struct edit *e) {
     (void)ctl_range_text(e->old.retired_version + 1, key->retired_version, range);
     printf("Retired %s of %s. An image with this file cannot %s with %s.\n", range, key->name,
            retirement_of(key).ends, range);
+    if (ctl_app_id_steps(key) != NULL) {
+        printf("Existing ids do not move, so those of %s stop working:\n%s.\n", range,
+               ctl_app_id_steps(key));
+    }
     printf("First %s. Then commit the file, and deploy it.\n"
            "Images with an older file are not affected.\n",
            retirement_of(key).preparation);

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
@@ -72,6 +73,10 @@ static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newes
         }
         (void)fputs(has_any ? "" : lead, out);
         has_any = true;
+        if (step == STEP_RETIRE && ctl_app_id_steps(key) != NULL) {
+            (void)fprintf(out, "# Existing ids of %s do not move. First\n# %s.\n", key->name,
+                          ctl_app_id_steps(key));
+        }
         if (step == STEP_RETIRE) {
             ctl_app_put_command(out, doc, "key retire %s --version %" PRIu32, key->name, last);
         } else {
