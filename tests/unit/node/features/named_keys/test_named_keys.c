@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of named keys that a client cannot drive: the stored record, the lease, the queues of slow
  * calls, and a change of the master secret. tests/integration/test_keys.py tests the methods. */
+#include "dispatch/records.h"
 #include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
 #include "kms_fixture.h"
@@ -107,6 +108,46 @@ static void test_records_of_a_later_release_give_no_other_key(void **state) {
     bytes[0] = 2;
     put_record(&f, bytes);
     assert_failed(&f, get_public_key(&f, 3, &out), UNAVAILABLE);
+    close_with_keys(&f);
+}
+
+/* If set, another node's record arrives there just before the next fresh read. */
+static struct fixture *racing;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): the linker's names. */
+__typeof__(dispatch_record_read) __real_dispatch_record_read;
+__typeof__(dispatch_record_read) __wrap_dispatch_record_read;
+enum dispatch_outcome __wrap_dispatch_record_read(struct dispatch_worker *worker,
+                                                  struct dispatch_call *call,
+                                                  const struct dispatch_record_id *id,
+                                                  bool is_fresh, struct dispatch_value *out) {
+    if (is_fresh && racing != NULL) {
+        put_record(racing, stored);
+        racing = NULL;
+    }
+    return __real_dispatch_record_read(worker, call, id, is_fresh, out);
+}
+/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
+
+static void test_a_key_that_changes_its_type_during_a_call_computes_no_mac(void **state) {
+    (void)state;
+    struct fixture f;
+    Novakms__V1__ComputeMacRequest in;
+    Novakms__V1__ComputeMacResponse out;
+    uint8_t bytes[sizeof(stored)];
+    memcpy(bytes, stored, sizeof(bytes));
+    bytes[1] = NAMED_KEY_HMAC_SHA256;
+    bytes[2] = 0;
+    bytes[10] = 3; /* Version 2 is disabled, so the call reads the record again. */
+    open_with_keys(&f);
+    put_record(&f, bytes);
+    novakms__v1__compute_mac_request__init(&in);
+    in.name = name;
+    in.version = 2;
+    racing = &f;
+    assert_failed(&f, CALL(&f, named_keys_compute_mac, compute_mac_response, &in, &out),
+                  FAILED_PRECONDITION);
+    assert_non_null(strstr(f.call.why.text, "secp256k1 cannot compute or verify"));
     close_with_keys(&f);
 }
 
@@ -334,6 +375,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_stored_format),
         cmocka_unit_test(test_records_of_a_later_release_give_no_other_key),
+        cmocka_unit_test(test_a_key_that_changes_its_type_during_a_call_computes_no_mac),
         cmocka_unit_test(test_the_last_version),
         cmocka_unit_test(test_an_old_enable_does_not_undo_a_later_disable),
         cmocka_unit_test(test_a_lease_counts_from_the_request_of_its_proof),
