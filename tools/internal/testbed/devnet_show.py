@@ -120,6 +120,8 @@ def places(net: Devnet) -> dict[str, str]:
         where["caddy"] = "https://*.devnet.test/ at %s" % net.state["caddy"]
         where["proxy"] = "http://%s, which knows these names" % net.state["proxy"]
     for node in net.nodes:
+        if "url" not in node:
+            raise Failure("%s is still starting; try again in a moment" % node["name"])
         where[node["name"]] = "%s, pages at http://%s" % (node["url"], node["http"])
         where["odyn-%d" % node["number"]] = node["odyn_url"]
         where["helios-%d" % node["number"]] = node.get("helios_url", "")

@@ -245,7 +245,7 @@ def get_public_key(name: str, *, version: int | None = None, user: UserId = OMIT
 
 def _bytes32(what: str, value: bytes) -> bytes:
     if not isinstance(value, (bytes, bytearray, memoryview)) or len(bytes(value)) != 32:
-        raise InvalidArgument(f"{what}: must be 32 bytes, not text")
+        raise InvalidArgument(f"{what}: must be a bytes object of length 32")
     return bytes(value)
 
 

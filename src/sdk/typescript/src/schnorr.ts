@@ -98,7 +98,7 @@ const WITNESS_V1 = [0x51, 0x20]; // OP_1, and a push of 32 bytes.
 
 export function bytes32(name: string, value: unknown): Uint8Array {
   if (isUint8Array(value) && value.length === 32) return value;
-  refuse(`${name}: must be a Uint8Array of 32 bytes, not text`);
+  refuse(`${name}: must be a Uint8Array of 32 bytes`);
 }
 
 function isTemplate(t: NostrTemplate): boolean {

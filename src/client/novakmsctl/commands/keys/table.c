@@ -105,8 +105,10 @@ static const struct ctl_option_use key_list_options[] = {
     { 0 },
 };
 
+#define PAIR_VERSION_HELP "The key's version. Default: the newest. Required for a child key."
+
 static const struct ctl_option_use public_key_options[] = {
-    { .name = "version" },
+    { .name = "version", .help = PAIR_VERSION_HELP },
     { .name = "format",
       .help = "How the public key is written. Default pem, or hex for an x-only key.",
       .operand = PUBLIC_KEY_FORMATS },
@@ -135,7 +137,7 @@ static const struct ctl_option_use sign_options[] = {
     { .name = "input-format" },
     { .name = "out" },
     { .name = "format", .help = "How the signature is written. Default hex." },
-    { .name = "version" },
+    { .name = "version", .help = PAIR_VERSION_HELP },
     { .name = "digest" },
     { .name = "der" },
     { .name = "schnorr" },
