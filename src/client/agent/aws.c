@@ -464,15 +464,15 @@ static RC prepare(struct job *job, struct aws_error *error) {
 
 /* An image with an older file would undo a newer image's work, and the blob would be lost when its version is retired. */
 static RC check_direction(const struct job *from, const struct job *to, struct aws_error *error) {
-    struct named_key_id header = { 0 };
+    struct named_key_id blob = { 0 };
     if (to->declared != NULL && to->declared == from->declared &&
-        named_key_read_header(from->request.input, &header).err == E_OK &&
-        header.version > to->request.current_version &&
-        header.version <= to->declared->newest_version) {
+        named_key_read_header(from->request.input, &blob).err == E_OK &&
+        blob.version > to->request.current_version &&
+        blob.version <= to->declared->newest_version) {
         return AWS_FAIL(error, "KMSInvalidState",
                         "the blob has version %" PRIu32
                         ", which is newer than the application file's current version",
-                        header.version);
+                        blob.version);
     }
     return OK;
 }
