@@ -56,7 +56,7 @@ static struct span public_key_of(enum named_key_type type,
 
 /* The file has only keys for CreateKey, all of one type. */
 static bool find(const void *type, struct span name, uint32_t version, struct aws_declared *out) {
-    *out = (struct aws_declared){ *(const enum named_key_type *)type, true, 2, { 0 } };
+    *out = (struct aws_declared){ *(const enum named_key_type *)type, true, false, 2, { 0 } };
     return span_has_prefix(name, SPAN_LIT("aws/")) && version <= 2;
 }
 

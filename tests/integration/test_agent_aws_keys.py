@@ -90,9 +90,13 @@ def test_the_vectors_of_created_keys(kms: Any) -> None:
             blob = kms.encrypt(KeyId=key_id, Plaintext=b"x")["CiphertextBlob"]
             assert blob[2:2 + blob[1]].decode() == case["name"]
             assert kms.decrypt(CiphertextBlob=blob)["KeyId"] == ARN + "key/" + key_id
-            for name in case["name"].replace("-f0", "-e0"), "cards#%id-" + key_id:
+            plain = "cards#%id-" + key_id  # An ordinary child, which is not reported as a UUID.
+            other = kms.encrypt(KeyId=plain, Plaintext=b"x")["CiphertextBlob"]
+            assert kms.decrypt(CiphertextBlob=other)["KeyId"] == ARN + "key/" + plain
+            for name, error in ((case["name"].replace("-f0", "-e0"), "NotFound"),
+                                (plain, "InvalidCiphertext")):
                 renamed = b"N%c%s" % (len(name), name.encode()) + blob[2 + blob[1]:]
-                with raises("NotFound"):
+                with raises(error):
                     kms.decrypt(CiphertextBlob=renamed)
 
 
@@ -109,6 +113,13 @@ def test_a_user_has_the_same_key_as_in_the_sdks(agent: Agent, kms: Any) -> None:
     for (user, name), key_id in zip(users, spelled.stdout.split(), strict=True):
         assert eval(python, {"re": re, "user": user}) == key_id
         cases.append((key_id.replace("alias/wallet", "users", 1), name))
+    with pytest.raises(UnicodeEncodeError):
+        eval(python, {"re": re, "user": "a\ud800"})
+    lone = subprocess.run(["node", "-e", script], input=json.dumps(["a\ud800"]), text=True,
+                          capture_output=True, check=False, timeout=harness.DEADLINE_S)
+    assert lone.stdout == "" and "URIError" in lone.stderr
+    with raises("NotFound"):
+        kms.describe_key(KeyId="aws/secp256k1~alice")
     with raises("NotFound"):  # A URL encoder leaves the ~ as it is.
         kms.get_public_key(KeyId="users~bob~40x.com")
     for key_id, name in cases:
@@ -161,10 +172,16 @@ def test_a_mac_outlives_an_activation(make_node: Any, tmp_path: pathlib.Path) ->
         for wrong in ("hooks", 2, ":3"), ("many", 1, ""):
             with raises("KMSInvalidMac"):
                 verify(*wrong)
-        mac = kms.generate_mac(KeyId="hooks:2", **MAC)["Mac"]
+        mac, current = (kms.generate_mac(KeyId=f"hooks:{n}", **MAC)["Mac"] for n in (2, 3))
         run("--dev-dir", node.dir, "key", "disable", "hooks", "--version", 2)
         with raises("KMSInvalidMac"):
             kms.verify_mac(KeyId="hooks", Mac=mac, **MAC)
+        run("--dev-dir", node.dir, "key", "enable", "hooks", "--version", 2, "--app-id", 1001)
+        assert kms.verify_mac(KeyId="hooks", Mac=mac, **MAC)["MacValid"]
+        run("--dev-dir", node.dir, "key", "disable", "hooks", "--version", 3)
+        verify("hooks", 4)
+        with raises("Disabled"):
+            kms.verify_mac(KeyId="hooks", Mac=current, **MAC)
 
 
 def test_re_encrypt(kms: Any) -> None:

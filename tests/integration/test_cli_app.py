@@ -102,6 +102,7 @@ def test_the_life_of_a_key() -> None:
 
 def test_ids_of_create_key_do_not_move() -> None:
     ctl("app init --new")
+    assert "mistyped id" in ctl("app key add aws/p256 --type p256 --per-user --public", USAGE)
     for kind, step in ("secp256k1", "move the funds"), ("hmac-sha256", "the MACs"), ("xaes-256-gcm", ""):
         ctl(f"app key add aws/{kind} --type {kind} --per-user")
         ctl(f"app key rotate aws/{kind}")
@@ -193,6 +194,14 @@ def test_adoption_never_guesses() -> None:
     ctl(whole)
     assert entries()[-4:] == ["derive_generation=0", "derive_kdf=nova-v1", LISTING.split("\n")[1],
                               "key='wallet p256 versions=1-3@0 current=2 retired=1'"]
+
+
+def test_adoption_keeps_the_rule_for_created_ids() -> None:
+    pathlib.Path("listing").write_text(LISTING.replace("wallet", "aws/p256").replace("cards", "aws/x"))
+    text = ctl(f"{ADOPT} --kdf nova-v1 --generation 0 --current aws/p256=2")
+    assert re.findall(r"(\S+) is marked per-user", text) == ["aws/p256"]
+    assert [line for line in entries() if "per-user" in line] == [
+        "key='aws/p256 p256 per-user versions=1-3@0 current=2 retired=1'"]
 
 
 def test_records_are_listed_and_compared(make_node: Any) -> None:

@@ -26,7 +26,7 @@ struct job {
     struct aws_request request;
     struct job *next;   /* For a ReEncrypt in two calls: encrypts what this job decrypts. */
     bool is_rewrap;     /* A ReEncrypt in one call. */
-    uint32_t try_count; /* Versions that have rejected the MAC. */
+    uint32_t try_count; /* Versions that have not accepted the MAC. */
     enum named_key_type type;
     const struct app_key *declared; /* With --app. */
     const struct agent_key *listed; /* With --key. */
@@ -79,10 +79,9 @@ static void refuse(struct http_exchange *x, struct aws_error *error, struct rc r
     respond(x, error->type == NULL ? 500 : 400, aws_response_error(error, buffer));
 }
 
-/* Returns true if the request's version was only a guess at a MAC's, and has turned out to be disabled. */
-static bool has_tried_ended_version(const struct job *job) {
-    return job->try_count > 0 &&
-           job->request.current_version <= agent_app_ended_version(job->aws->app, job->declared);
+/* For a key of --app. The result may be a minute old, unless the guard has just judged that version. */
+static bool has_ended(const struct job *job, uint32_t version) {
+    return version <= agent_app_ended_version(job->aws->app, job->declared);
 }
 
 static const char *error_type_of(const struct job *job, const struct status *why) {
@@ -106,7 +105,10 @@ static const char *error_type_of(const struct job *job, const struct status *why
         agent_app_has_conflict(job->aws->app, job->declared)) {
         return "KMSInvalidStateException";
     }
-    if (why->code == STATUS_FAILED_PRECONDITION && has_tried_ended_version(job)) {
+    /* The current version has rejected the MAC, and the disabled version was only a guess. */
+    if (why->code == STATUS_FAILED_PRECONDITION && job->try_count > 0 &&
+        has_ended(job, job->request.current_version) &&
+        !has_ended(job, job->declared->current_version)) {
         return "KMSInvalidMacException";
     }
     if (why->reason == REASON_WALLET_NOT_REGISTERED || why->code > STATUS_CODE_MAX) {
@@ -230,6 +232,12 @@ static RC finish(const struct job *job, const struct agent_outcome *outcome,
         return FAIL(&error->why, UNAVAILABLE,
                     "version 1 was disabled at startup, and the agent has not verified it yet");
     }
+    if (outcome->answer == NULL && outcome->why.code == STATUS_INVALID_ARGUMENT &&
+        job->try_count > 0 && has_ended(job, job->declared->current_version)) {
+        return AWS_FAIL(
+            error, "Disabled",
+            "the key's current version is disabled, and no other version accepts the MAC");
+    }
     if (outcome->answer == NULL) {
         error->type = verdict == KEY_RETRY ? NULL : error_type_of(job, &outcome->why);
         error->why = outcome->why;
@@ -245,17 +253,22 @@ static RC finish(const struct job *job, const struct agent_outcome *outcome,
 }
 
 /* AWS's MACs do not name their version. If the id names none either, the current version is tried first, and then the
- * file's others from the newest down. Returns true if it has selected the next. Only a rejection leads on. */
+ * file's others from the newest down. Returns true if it has selected the next. Only a rejection or a disabled current
+ * version leads on. Another disabled version ends the search, because a disable covers all older versions. */
 static bool select_next_mac_version(struct job *job, const struct agent_outcome *outcome) {
     const struct app_key *key = job->declared;
     if (job->request.operation != AWS_VERIFY_MAC || key == NULL || job->request.id.version != 0 ||
-        outcome->answer != NULL || outcome->why.code != STATUS_INVALID_ARGUMENT ||
-        job->try_count + 1 == MAC_TRY_COUNT_MAX) {
+        outcome->answer != NULL || job->try_count + 1 == MAC_TRY_COUNT_MAX) {
+        return false;
+    }
+    const bool is_current_disabled = outcome->why.code == STATUS_FAILED_PRECONDITION &&
+                                     job->try_count == 0 && has_ended(job, key->current_version);
+    if (outcome->why.code != STATUS_INVALID_ARGUMENT && !is_current_disabled) {
         return false;
     }
     uint32_t next = job->try_count == 0 ? key->newest_version : job->request.current_version - 1;
     next -= next == key->current_version ? 1 : 0;
-    if (next <= agent_app_ended_version(job->aws->app, key)) {
+    if (next <= key->retired_version) {
         return false;
     }
     job->try_count++;
@@ -401,6 +414,7 @@ static bool find_declared(const void *ctx, struct span name, uint32_t version,
     }
     *out = (struct aws_declared){ .type = key->type,
                                   .is_per_user = key->is_per_user,
+                                  .is_public = key->is_public,
                                   .current_version = key->current_version,
                                   .scope = guard_scope_of(
                                       file, key, version != 0 ? version : key->current_version) };

@@ -11,11 +11,20 @@ bool aws_created_is_uuid(struct span text) {
     return created_id_parse(text, &id).err == E_OK;
 }
 
-struct span aws_created_id_of(struct span name) {
+/* Returns true, and sets *parent, if the name is that of a child of the file's key aws/TYPE. */
+static bool is_reserved_child(const struct aws_file *file, struct span name,
+                              struct aws_declared *parent) {
+    return child_name_has_context(name) &&
+           file->find(file->ctx, child_name_parent(name), 0, parent) &&
+           created_id_is_parent(child_name_parent(name), parent->type);
+}
+
+struct span aws_created_id_of(const struct aws_file *file, struct span name) {
+    struct aws_declared parent = { 0 };
     const size_t parent_len = child_name_parent(name).len;
     const struct span context = { name.ptr + parent_len, name.len - parent_len };
     const struct span prefix = SPAN_LIT(CREATED_ID_CONTEXT_PREFIX);
-    if (!span_has_prefix(context, prefix)) {
+    if (!span_has_prefix(context, prefix) || !is_reserved_child(file, name, &parent)) {
         return SPAN_EMPTY;
     }
     return (struct span){ context.ptr + prefix.len, context.len - prefix.len };
@@ -53,12 +62,28 @@ static RC check_parent(const struct aws_request *request, struct aws_declared *p
             "%s --type %s --per-user, and start the agent with --app",
             type, type);
     }
-    if (!find_parent(request->file, request->type, 0, parent) || !parent->is_per_user) {
+    if (!find_parent(request->file, request->type, 0, parent)) {
         return AWS_FAIL(error, "UnsupportedOperation",
                         "CreateKey needs a per-user key for this KeySpec in the application file: "
                         "novakmsctl app key add " CREATED_ID_PARENT_PREFIX
                         "%s --type %s --per-user",
                         type, type);
+    }
+    if (parent->is_public) { /* GetPublishedKey does not pass the guard. */
+        return AWS_FAIL(error, "UnsupportedOperation",
+                        "CreateKey cannot use " CREATED_ID_PARENT_PREFIX
+                        "%s, because it is public: nodes would publish an address for a mistyped "
+                        "id. If no agent has created the key yet, remove the word public from its "
+                        "line in the application file",
+                        type);
+    }
+    if (!parent->is_per_user) {
+        return AWS_FAIL(
+            error, "UnsupportedOperation",
+            "CreateKey needs the word per-user after the type of " CREATED_ID_PARENT_PREFIX
+            "%s in the application file. Add it unless the application uses that key "
+            "or its children, which would then be refused",
+            type);
     }
     if (parent->current_version == 0) {
         return AWS_FAIL(error, "Disabled",
@@ -84,7 +109,7 @@ RC aws_created_make(struct aws_request *request, const uint8_t random[static CRE
     memcpy(id.bytes, random, sizeof(id.bytes));
     TRY(created_id_make(&id, request->type, (uint8_t)version, &parent.scope));
     TRY(set_key(request, &id));
-    request->id.spelling = aws_created_id_of(request->id.name);
+    request->id.spelling = aws_created_id_of(request->file, request->id.name);
     return OK;
 }
 
@@ -94,13 +119,18 @@ RC aws_created_resolve(struct aws_request *request, struct aws_error *error) {
     if (file == NULL) {
         return OK;
     }
-    /* The port would ask for the current version, which the guard refuses after a rotation. */
-    if (aws_created_id_of(id->name).len > 0) {
-        return AWS_FAIL(error, "NotFound",
-                        "pass the UUID that CreateKey has returned, not the key's name");
+    /* DescribeKey shows the guard only the parent. For a created key's name, the port would ask for the current
+     * version, which the guard refuses after a rotation. */
+    struct aws_declared key = { 0 };
+    if (is_reserved_child(file, id->name, &key) &&
+        (key.is_per_user || aws_created_id_of(file, id->name).len > 0)) {
+        return AWS_FAIL(
+            error, "NotFound",
+            "pass the UUID that CreateKey has returned, not a child of " CREATED_ID_PARENT_PREFIX
+            "%s",
+            named_key_type_name(key.type));
     }
     struct created_id uuid = { 0 };
-    struct aws_declared key = { 0 };
     if (id->is_alias || created_id_parse(id->spelling, &uuid).err != E_OK ||
         aws_spec_of(created_id_type(&uuid)) == NULL ||
         !find_parent(file, created_id_type(&uuid), created_id_version(&uuid), &key) ||

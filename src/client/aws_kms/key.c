@@ -83,11 +83,13 @@ static RC take_user_byte(struct span *text, uint8_t *out) {
 }
 
 /* Appends #CONTEXT for the USER of NAME~USER. A context with a % may belong to no user id. In its spelling, == stands
- * for the %, and says that the text is the context itself. */
+ * for the %, and says that the text is the context itself. That form is refused for an encoded user id. A
+ * hashed context keeps it, because its id may be unknown or too long for a key id. */
 static RC read_user(struct span text, struct writer *name) {
     uint8_t bytes[AWS_KEY_ID_BYTES_MAX];
     struct writer user = { bytes, 0, sizeof(bytes) };
     bool is_context = false;
+    bool has_escaped_percent = false;
     ENSURE(text.len > 0, MALFORMED);
     while (text.len > 0) {
         uint8_t c = '%';
@@ -95,11 +97,13 @@ static RC read_user(struct span text, struct writer *name) {
             is_context = true;
         } else {
             TRY(take_user_byte(&text, &c));
+            has_escaped_percent = has_escaped_percent || c == '%';
         }
         TRY(write_u8(&user, c));
     }
     TRY(write_u8(name, '#'));
     if (is_context) {
+        ENSURE(!has_escaped_percent && !user_id_is_encoded(writer_span(&user)), MALFORMED);
         return write_span(name, writer_span(&user)).err == E_OK ? OK : ERR(MALFORMED);
     }
     return user_id_write_context(writer_span(&user), name);

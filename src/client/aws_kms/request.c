@@ -260,7 +260,7 @@ static RC read_decrypt(const struct parser *p) {
     if (has(p, p->key.id)) {
         TRY(read_key_id(p));
     } else if (p->out->file != NULL) {
-        p->out->id.spelling = aws_created_id_of(blob.name);
+        p->out->id.spelling = aws_created_id_of(p->out->file, blob.name);
     }
     if (!span_equal(p->out->id.name, blob.name)) {
         return AWS_FAIL(p->error, "IncorrectKey", "CiphertextBlob belongs to another key than %s",

@@ -40,6 +40,7 @@ struct aws_error {
 struct aws_declared {
     enum named_key_type type;
     bool is_per_user;
+    bool is_public;
     uint32_t current_version;      /* 0: all versions are retired. */
     struct created_id_scope scope; /* Of the version that was asked for. */
 };

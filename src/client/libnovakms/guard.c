@@ -96,15 +96,17 @@ struct created_id_scope guard_scope_of(const struct app_file *file, const struct
 }
 
 /* A key of the AWS port's CreateKey has one name and one version. Any other spelling of its id would be another
- * wallet, so a per-user key aws/TYPE has no other children, and no other key has such a child. */
+ * wallet, so a per-user key aws/TYPE has no other children. */
 static RC read_created_id(const struct guard *guard, struct guard_call *call, const char *name,
                           struct status *why) {
     const struct app_key *key = call->key;
     const struct span context = span_str(name + strlen(key->name));
     const struct span prefix = SPAN_LIT(CREATED_ID_CONTEXT_PREFIX);
+    if (context.len == 0 || !created_id_is_parent(span_str(key->name), key->type)) {
+        return OK;
+    }
     if (!span_has_prefix(context, prefix)) {
-        if (context.len > 0 && key->is_per_user &&
-            created_id_is_parent(span_str(key->name), key->type)) {
+        if (key->is_per_user) {
             return FAIL(why, NOT_FOUND,
                         "name: %s has only the keys of CreateKey, and no users. Pass the name "
                         "%s%sUUID, as to signer(); on the AWS port, pass the UUID",

@@ -33,3 +33,20 @@ RC user_id_write_context(struct span id, struct writer *name) {
     TRY(write_span(name, SPAN_LIT(HASHED_PREFIX)));
     return write_span(name, span_str(hex));
 }
+
+bool user_id_is_encoded(struct span context) {
+    for (size_t i = 0; i < context.len; i++) {
+        uint8_t c = 0;
+        uint8_t bytes[3];
+        struct writer again = { bytes, 0, sizeof(bytes) };
+        const struct span rest = { context.ptr + i, context.len - i };
+        if (rest.ptr[0] == '%' &&
+            (rest.len < sizeof(bytes) ||
+             hex_decode((struct span){ rest.ptr + 1, 2 }, &c, 1).err != E_OK ||
+             write_encoded((struct span){ &c, 1 }, &again).err != E_OK ||
+             !span_equal(writer_span(&again), (struct span){ rest.ptr, sizeof(bytes) }))) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -8,3 +8,5 @@
 /* Appends the context for an id that is not empty. `name` holds NAME#, and has a capacity of CHILD_NAME_BYTES_MAX.
  * CRYPTO. */
 RC user_id_write_context(struct span id, struct writer *name);
+/* Returns true if a valid context is the encoding of an id. A hashed context is not: its id may be unknown. */
+bool user_id_is_encoded(struct span context);

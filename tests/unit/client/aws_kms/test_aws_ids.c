@@ -27,7 +27,7 @@ static bool find(const void *ctx, struct span name, uint32_t version, struct aws
             (version == 0 ? wallets.current_version : version) > 1 ? wallets.scope.generation : 0;
         return true;
     }
-    *out = (struct aws_declared){ NAMED_KEY_XAES_256_GCM, true, 7, { .generation = 3 } };
+    *out = (struct aws_declared){ NAMED_KEY_XAES_256_GCM, true, false, 7, { .generation = 3 } };
     return span_equal(name, SPAN_LIT("aws/xaes-256-gcm")) || span_equal(name, span_str(other_name));
 }
 
@@ -37,7 +37,7 @@ static const struct aws_file *file;
 static int set_up(void **state) {
     (void)state;
     arena_init(&arena, (size_t)16 << 20);
-    wallets = (struct aws_declared){ NAMED_KEY_SECP256K1, true, 1, { .generation = 1 } };
+    wallets = (struct aws_declared){ NAMED_KEY_SECP256K1, true, false, 1, { .generation = 1 } };
     other_name = "aws/p256";
     file = &declared;
     return 0;
@@ -94,13 +94,21 @@ static void test_spellings(void **state) {
         { "w~did=3a1=23=00", "w#did%3A1%23%00/0" },
         { "w~100=25", "w#100%25/0" },
         { "w~100==", "w#100%/0" },
+        { "w~==41", "w#%41/0" },
+        { "w~==3a", "w#%3a/0" },
+        { "w~==25==2", "w#%25%2/0" },
+        { "w~====ab", "w#%%ab/0" },
+        { "w~=25", "w#%25/0" },
+        { "w~==id-7", "w#%id-7/0" },
+        { "aws/p256#%id-7", "aws/p256#%id-7/0" }, /* That key has another type. */
         { "w#a~62", "w#a~62/0" },
         { "w:2#~", "w#~/2" },
     };
-    static const char *const refused[] = { "w~",    "~a",    "w~Alice",       "w~=61",
-                                           "w~=3A", "w~a=4", "w~bob~40x.com", "w~a=",
-                                           "w~=0x", "w~a#b", "w~a:1",         "w:~a",
-                                           "w@0~a", "w~a/b", "w~===3a",       "alias/" };
+    static const char *const refused[] = {
+        "w~",      "~a",     "w~Alice",    "w~=61",    "w~=3A", "w~a=4", "w~bob~40x.com",
+        "w~a=",    "w~=0x",  "w~a#b",      "w~a:1",    "w:~a",  "w@0~a", "w~a/b",
+        "w~===3a", "w~==25", "w~a==3=41b", "w~==x=25", "alias/"
+    };
     for (size_t i = 0; i < TEST_ROWS(pairs); i++) {
         assert_string_equal(resolve(pairs[i][0]), pairs[i][1]);
     }
@@ -158,7 +166,11 @@ static void test_an_id_names_its_key_or_none(void **state) {
     assert_is_plain_name(WALLET ":2");
     assert_string_equal(resolve("aws/secp256k1#%id-" WALLET), "NotFoundException");
     assert_string_equal(resolve("aws/secp256k1~==id-" WALLET), "NotFoundException");
-    assert_string_equal(resolve("aws/secp256k1~=25id-" WALLET), "aws/secp256k1#%25id-" WALLET "/0");
+    assert_string_equal(resolve("aws/secp256k1~=25id-" WALLET), "NotFoundException");
+    assert_string_equal(resolve("aws/secp256k1~alice"), "NotFoundException");
+    wallets.is_per_user = false;
+    assert_string_equal(resolve("aws/secp256k1~alice"), "aws/secp256k1#alice/0");
+    assert_string_equal(resolve("aws/secp256k1#%id-" WALLET), "NotFoundException");
     wallets.scope.generation = 2;
     assert_is_plain_name(SECOND);
     const struct created_id_scope others[] = { { .app_id = 1 },
@@ -198,6 +210,10 @@ static void test_create_key_needs_a_usable_parent(void **state) {
     assert_string_equal(create(CREATE_WALLET), "DisabledException");
     wallets.is_per_user = false;
     assert_string_equal(create(CREATE_WALLET), "UnsupportedOperationException");
+    assert_non_null(strstr(error.why.text, "the word per-user"));
+    wallets = (struct aws_declared){ NAMED_KEY_SECP256K1, true, true, 1, { 0 } };
+    assert_string_equal(create(CREATE_WALLET), "UnsupportedOperationException");
+    assert_non_null(strstr(error.why.text, "it is public"));
     file = NULL;
     assert_string_equal(create("{}"), "UnsupportedOperationException");
     assert_non_null(strstr(error.why.text, "with --app"));

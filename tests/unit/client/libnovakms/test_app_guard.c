@@ -246,7 +246,6 @@ static void test_a_created_key_has_one_name_and_one_version(void **state) {
         "aws/secp256k1#" WALLET_ID,
         "aws/secp256k1#alice",
         "aws/p256#%id-" WALLET_ID,
-        "users#%id-" WALLET_ID,
     };
     for (size_t i = 0; i < TEST_ROWS(methods); i++) {
         begin(methods[i], "aws/secp256k1#%id-" WALLET_ID, 0);
@@ -264,6 +263,8 @@ static void test_a_created_key_has_one_name_and_one_version(void **state) {
     assert_bound("aws/hmac-sha256@0/hmac-sha256#%id-" MAC_ID, 1);
     begin("Sign", "aws/p256#alice", 0); /* It is not per-user, so CreateKey does not use it. */
     assert_bound("aws/p256@0/p256#alice", 1);
+    begin("Sign", "users#%id-" WALLET_ID, 0); /* Only aws/TYPE reserves the prefix. */
+    assert_bound("users@0/secp256k1#%id-" WALLET_ID, 2);
 }
 
 static void test_create(void **state) {

@@ -99,6 +99,12 @@ static enum ctl_exit add(struct edit *e) {
                            .is_per_user = e->o->app.is_per_user,
                            .has_generations = file->is_bound,
                            .current_version = 1 };
+    if (key.is_public && created_id_is_parent(span_str(e->o->operands[0]), key.type)) {
+        ctl_complain("%s is for the AWS port's CreateKey, and cannot be --public: nodes would "
+                     "publish an address for a mistyped id.",
+                     e->o->operands[0]);
+        return CTL_USAGE;
+    }
     if (e->key == NULL) {
         text_copy(e->o->operands[0], key.name, sizeof(key.name));
         ASSERT(app_key_add_version(&key, file->signer_generation).err == E_OK);

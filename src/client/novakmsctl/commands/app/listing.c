@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "formats/created_id.h"
 #include "formats/env_settings.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
@@ -35,6 +36,8 @@ static RC take_key(const struct env_entry *entry, struct ctl_document *doc, stru
         return FAIL(why, MALFORMED, "line %zu %s", entry->line,
                     key.has_generations ? "repeats a key" : "lacks the versions' generations");
     }
+    /* A record does not hold this word, and the guard needs it to refuse other spellings of a created id. */
+    key.is_per_user = key.is_per_user || created_id_is_parent(span_str(key.name), key.type);
     if (ctl_document_add(doc, &key) != CTL_DONE) {
         return FAIL(why, TOO_BIG, "the key of line %zu does not fit", entry->line);
     }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/text.h"
+#include "formats/created_id.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/listing.h"
 #include "novakmsctl/commands/app/show.h"
@@ -164,9 +165,18 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
         printf("Next: add a key, and commit the file.\n  ");
         ctl_app_put_command(stdout, doc, "key add NAME --type TYPE");
     } else {
-        printf("It has the listing's %zu key%s. Disabled versions are retired in it.\n"
-               "Next: review the file, commit it, and start the agent with --app.\n  ",
+        printf("It has the listing's %zu key%s. Disabled versions are retired in it.\n",
                doc->file.key_count, doc->file.key_count == 1 ? "" : "s");
+        for (size_t i = 0; i < doc->file.key_count; i++) {
+            const struct app_key *key = &doc->file.keys[i];
+            if (created_id_is_parent(span_str(key->name), key->type)) {
+                printf("%s is marked per-user, so it serves only ids of the AWS port's CreateKey.\n"
+                       "If you use the key itself or other children, remove that word from its "
+                       "line.\n",
+                       key->name);
+            }
+        }
+        printf("Next: review the file, commit it, and start the agent with --app.\n  ");
         ctl_app_put_command(stdout, doc, "show");
     }
     printf("\n");
