@@ -197,6 +197,7 @@ def command_add(net: Devnet, options: Options) -> None:
                               **own)
     for node in nodes:
         say("%s is at %s" % (node["name"], node["url"]))
+    for node in nodes:
         net.await_node(node, options.ready_seconds, may_need_shares=True)
 
 

@@ -160,6 +160,9 @@ def show(net: Devnet) -> None:
                                      shlex.join([shown(command[0]), *command[1:]])))
     if net.nodes and "drill_backup" in state:
         print("\n" + "\n".join(drill(net)))
+    if "safe" in state:
+        print("\nTo rehearse the manual's procedures instead, follow "
+              "docs/operators/deployment.md#rehearse-on-a-devnet.")
     print(flush=True)
 
 

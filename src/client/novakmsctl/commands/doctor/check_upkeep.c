@@ -131,17 +131,17 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     if (waiting.count == 0) {
         return false;
     }
-    /* Quotes only the last clause. The others name the member that was asked last, which would repeat
+    /* Quotes only the tally. Other clauses name the member that was asked last, which would repeat
      * this step at every poll. */
     const char *tally = NULL;
     for (size_t i = 0; i < s->count && tally == NULL; i++) {
-        tally = waiting.has[i] ? strrchr(s->at[i].reason, ':') : NULL;
+        tally = waiting.has[i] ? strstr(s->at[i].reason, "approval is on: waiting for") : NULL;
     }
     struct ctl_item *item =
         ctl_report_add(r, TOPIC_UNAPPROVED, &waiting,
                        "Version %" PRIu64
                        " is not admitted%s. `recovery status` has each instance's whole reason.",
-                       version_id, tally != NULL ? tally : "");
+                       version_id, tally != NULL ? strchr(tally, ':') : "");
     ctl_item_advise(item,
                     "If you did not enroll it, find out who did. Approved code gets every key.");
     const uint64_t serving_id = ctl_main_version(s, IS_WORKING, 0);
