@@ -25,7 +25,7 @@ enum method_idx {
 };
 
 /* And of KeyService's in keys.proto. */
-enum key_method_idx { CREATE_KEY = 0, ENCRYPT = 5, SIGN = 12, SIGN_SCHNORR = 14, COMPUTE_MAC = 16 };
+enum key_method_idx { CREATE_KEY = 0, ENCRYPT = 5, SIGN = 12, SIGN_SCHNORR = 17, COMPUTE_MAC = 19 };
 
 /* What the requests of MIXED cycle through. */
 static const enum method_idx mix[] = { PUT, GET,          DERIVE,    PUT,       GET,   LIST,
