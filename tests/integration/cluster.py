@@ -28,11 +28,11 @@ from devnet_base import Failure, is_running  # noqa: E402
 
 QUORUM = 2
 CALL_MS = 50  # How long an eth_call takes; a real one takes 750.
-# The nodes look at the chain often, so that a test need not wait for them.
+# The nodes look at the chain often, so that a test need not wait for them. What they read keeps its
+# default lifetime: with a few seconds, one slow read on a busy machine takes a node out of service.
 SETTINGS = {"KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
             "DATA_SYNC_INTERVAL_SECONDS": "1", "RATE_LIMIT_PER_MINUTE": "0",
-            "HASH_CONFIRMATIONS": "1", "CONFIRMATION_SECONDS": "0", "PEER_CACHE_TTL_SECONDS": "5",
-            "NODE_WORKERS": "1"}
+            "HASH_CONFIRMATIONS": "1", "CONFIRMATION_SECONDS": "0", "NODE_WORKERS": "1"}
 
 
 DRAIN_S = 40  # How long a node may take to end.

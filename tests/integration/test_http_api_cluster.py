@@ -19,8 +19,6 @@ from nova_runtime import (WALLET, Answer, Failure, Http, Instance, NotFound, Ref
                           data_path)
 
 SAMPLE_APP_ID = 1001
-# For so long after its members have changed a node asks more of them before it says "not found".
-SETTINGS = {"REGISTRY_CACHE_TTL_SECONDS": "3"}
 
 
 class World:
@@ -73,7 +71,7 @@ class World:
 
 @pytest.fixture(scope="module")
 def world() -> Iterator[World]:
-    with Cluster(3, SETTINGS) as cluster:
+    with Cluster(3) as cluster:
         world = World(cluster)
         yield world
         for transport in world.transports:

@@ -579,7 +579,7 @@ def test_deletes_are_bounded(make_node):
 
 
 def test_tombstones_are_collected(make_node):
-    node = make_node(TOMBSTONE_RETENTION_MS=2001, REGISTRY_CACHE_TTL_SECONDS=2,
+    node = make_node(TOMBSTONE_RETENTION_MS=8001, REGISTRY_CACHE_TTL_SECONDS=8,
                      REGISTRY_REFRESH_SECONDS=1)
     wallet, conn = node.new_app()
     with conn:
