@@ -144,6 +144,7 @@ CHANGE(no_hash, survey.is_hash_unset = true)
 CHANGE(recovered, misfit(n); n->traits |= n->id == 2 ? HAS_RECOVERED : 0U)
 CHANGE(unknown_version, revoking(n); survey.unknown_version_id = 9)
 CHANGE(dropped, n->voter_count = 4)
+CHANGE(approving, n->traits |= REQUIRES_APPROVAL)
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -198,6 +199,9 @@ static struct row {
     { RECOVER, "D", "1Wmus 1g 1g", ready, "refused" },
     { RECOVER, "E", "1Wmus 1g 1", ready, "refused" },
     { RECOVER, "E", "1Wmus 1Wm 1g 1g 1g", ready, "refused" },
+    /* With approval on, five of six voters stay, and five of seven. */
+    { TO_2, "EE", SIX, approving, "stop stop:1" },
+    { TO_2, "EE", SIX " 2W", approving, "stop stop:1 stop:2" },
     /* Two batches. */
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", dropped, "stop stop:1 stop:2 stop:3" },
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },
