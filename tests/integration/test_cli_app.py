@@ -202,6 +202,12 @@ def test_adoption_keeps_the_rule_for_created_ids() -> None:
     assert re.findall(r"(\S+) is marked per-user", text) == ["aws/p256"]
     assert [line for line in entries() if "per-user" in line] == [
         "key='aws/p256 p256 per-user versions=1-3@0 current=2 retired=1'"]
+    assert "is public" not in text
+
+
+def test_adoption_reports_a_public_key_that_createkey_refuses() -> None:
+    pathlib.Path("listing").write_text(LISTING.replace("wallet p256", "aws/p256 p256 public"))
+    assert "aws/p256 is public" in ctl(f"{ADOPT} --kdf nova-v1 --generation 0 --current aws/p256=2")
 
 
 def test_records_are_listed_and_compared(make_node: Any) -> None:

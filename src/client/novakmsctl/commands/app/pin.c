@@ -175,6 +175,9 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
                        "line.\n",
                        key->name);
             }
+            if (key->is_public && created_id_is_parent(span_str(key->name), key->type)) {
+                printf("%s is public, so the AWS port's CreateKey refuses to use it.\n", key->name);
+            }
         }
         printf("Next: review the file, commit it, and start the agent with --app.\n  ");
         ctl_app_put_command(stdout, doc, "show");
