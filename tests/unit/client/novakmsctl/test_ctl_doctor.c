@@ -145,6 +145,8 @@ CHANGE(recovered, misfit(n); n->traits |= n->id == 2 ? HAS_RECOVERED : 0U)
 CHANGE(unknown_version, revoking(n); survey.unknown_version_id = 9)
 CHANGE(dropped, n->voter_count = 4)
 CHANGE(approving, n->traits |= REQUIRES_APPROVAL)
+CHANGE(approving_dropped, approving(n); n->voter_count = 5)
+CHANGE(approving_six, approving(n); n->voter_count = 6)
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -202,6 +204,10 @@ static struct row {
     /* With approval on, five of six voters stay, and five of seven. */
     { TO_2, "EE", SIX, approving, "stop stop:1" },
     { TO_2, "EE", SIX " 2W", approving, "stop stop:1 stop:2" },
+    { TO_2, "EE", "1l 1W 1W 2W 2W 2W", approving, "stop stop:1" },
+    { TO_2, "EE", "1l 1W 1W 2W 2W 2W", approving_dropped, "stop stop:1 stop:2" },
+    { TO_2, "EE", "1W 1W 2W 2W 2W", approving_six, "wait" },
+    { RECOVER, "E", "1Wu 1Wu 1W 1W 1W", approving, "stop stop:1 stop:2" },
     /* Two batches. */
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", dropped, "stop stop:1 stop:2 stop:3" },
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },

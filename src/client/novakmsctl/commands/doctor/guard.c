@@ -49,6 +49,16 @@ static const char *copy_obstacle(const struct ctl_survey *s, size_t idx, bool as
                : "that could cost the last copy of some data: it is neither replicated nor saved";
 }
 
+/* With approval on, one slow read of the registry can make all voters returning (rule C6). A read quorum is then
+ * larger than a majority, and without one the voters cannot drop a node that was shut down. A node that is given up
+ * is stopped on chain instead, which needs no quorum. */
+static bool risks_read_quorum(const struct ctl_survey *s, size_t idx, uint64_t voter_count,
+                              unsigned staying) {
+    return ctl_instance_is(&s->at[idx], IS_WORKING, IS_GIVEN_UP) &&
+           ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count > 0 &&
+           staying < voter_count - (voter_count + 1) / 4;
+}
+
 static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
                                      const struct ctl_set *set, const struct ctl_set *keepers) {
     if (keepers->count == 0) {
@@ -82,6 +92,9 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
         }
         if (staying <= count / 2 || (!has_voters && set->count > 1)) {
             return "that would cost the majority of the voters";
+        }
+        if (risks_read_quorum(s, idx, s->at[i].voter_count, staying)) {
+            return "too many voters would be missing at once";
         }
     }
     const bool keeps_majority =

@@ -118,17 +118,6 @@ static void deploy(const struct plan *p, unsigned count) {
     }
 }
 
-/* Returns how many working nodes may go at once. With approval on, one slow read of the registry can make all voters
- * returning (rule C6). A read quorum is then larger than a majority, and must remain until the dead voters are
- * dropped. */
-static unsigned count_spare(const struct ctl_survey *s) {
-    const unsigned working = ctl_select(s, IS_WORKING, 0).count;
-    const unsigned spare = working > ctl_wanted_count(s) ? working - ctl_wanted_count(s) : 0;
-    const unsigned beyond_quorum = (working + 1) / 4;
-    const bool has_approval = ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count > 0;
-    return has_approval && beyond_quorum < spare ? beyond_quorum : spare;
-}
-
 /* Returns the old instances that can go together, of which at most spare_count work. */
 static struct ctl_set choose_leavers(const struct plan *p, unsigned spare_count) {
     struct ctl_set set = ctl_select(p->s, IS_LEAVING, 0);
@@ -189,8 +178,8 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
     (void)ctl_offer_stops(item, p->s, set);
 }
 
-static void retire(const struct plan *p) {
-    struct ctl_set set = choose_leavers(p, count_spare(p->s));
+static void retire(const struct plan *p, unsigned spare_count) {
+    struct ctl_set set = choose_leavers(p, spare_count);
     if (set.count == 0) {
         ctl_set_add(&set, ctl_set_first(&p->old));
     }
@@ -356,12 +345,13 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         return;
     }
     const unsigned missing = ctl_select(s, IS_LEAVING, 0).count > 0 ? 0 : missing_count(&p);
+    const unsigned working = ctl_select(s, IS_WORKING, 0).count;
     if (missing > 0) {
         deploy(&p, missing);
     } else if (ctl_check_shares(s, r, version_id, false)) {
         return;
     } else if (p.old.count > 0) {
-        retire(&p);
+        retire(&p, working > ctl_wanted_count(s) ? working - ctl_wanted_count(s) : 0);
     } else if (s->versions[version_id].status != AUTH_VERSION_ENROLLED) {
         refuse_version(
             &p, "DEPRECATED"); /* Revoking the others would leave no version that can start. */
