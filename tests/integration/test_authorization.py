@@ -150,14 +150,20 @@ def test_unknown_wallets_do_not_exhaust_the_node(node, kms):
 
 # --- The registry file -------------------------------------------------------------------------------
 
+def start_with_a_short_cache(make_node):
+    """On a busy machine the cache may expire by itself, so the first call is retried."""
+    node = make_node(REGISTRY_CACHE_TTL_SECONDS=2, REGISTRY_REFRESH_SECONDS=1)
+    wallet = node.apps.pop()
+    return node, wallet, node.connect_until_known(wallet)
+
+
 @pytest.mark.parametrize("text", [
     "", "{", "[]", "{}", '{"kms_app_id": 49}', "\0", "null",
     '{"kms_app_id": "x", "apps": [], "versions": [], "instances": []}'], ids=range(8))
 def test_a_registry_that_becomes_invalid(make_node, text):
     """The last good view counts until its time is over; then calls fail closed, with the reason;
     a good file ends that."""
-    node = make_node(REGISTRY_CACHE_TTL_SECONDS=2, REGISTRY_REFRESH_SECONDS=1)
-    wallet, conn = node.new_app()
+    node, wallet, conn = start_with_a_short_cache(make_node)
     good = node.registry_path.read_text()
     node.write_registry(text)
     with conn:
@@ -172,8 +178,7 @@ def test_a_registry_that_becomes_invalid(make_node, text):
 
 
 def test_a_registry_that_vanishes(make_node):
-    node = make_node(REGISTRY_CACHE_TTL_SECONDS=2, REGISTRY_REFRESH_SECONDS=1)
-    wallet, conn = node.new_app()
+    node, wallet, conn = start_with_a_short_cache(make_node)
     good = node.registry_path.read_text()
     os.unlink(node.registry_path)
     with conn:
@@ -183,8 +188,7 @@ def test_a_registry_that_vanishes(make_node):
 
 
 def test_a_registry_with_a_dangling_reference(make_node):
-    node = make_node(REGISTRY_CACHE_TTL_SECONDS=2, REGISTRY_REFRESH_SECONDS=1)
-    wallet, conn = node.new_app()
+    node, wallet, conn = start_with_a_short_cache(make_node)
     with conn:
         with node.edit() as registry:
             registry["instances"][-1]["versionId"] = 999999
