@@ -193,7 +193,7 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
         operator.send(eventually("the batch", operator.batch))
         while old:
             ids = re.findall(r"\d+", read_until(out, rf"step: stop .*\b({'|'.join(old)})\b"))
-            assert len(ids) < 3
+            assert len(ids) == 1  # With approval on, a read quorum can be five of six.
             batch = eventually("the batch", operator.batch)
             site.kill([old.pop(number) for number in ids])
             app.lock(site)  # Needs the majority.

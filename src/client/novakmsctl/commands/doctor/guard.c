@@ -51,12 +51,13 @@ static const char *copy_obstacle(const struct ctl_survey *s, size_t idx, bool as
 
 /* With approval on, one slow read of the registry can make all voters returning (rule C6). A read quorum is then
  * larger than a majority, and without one the voters cannot drop a node that was shut down. A node that is given up
- * is stopped on chain instead, which needs no quorum. */
-static bool risks_read_quorum(const struct ctl_survey *s, size_t idx, uint64_t voter_count,
-                              unsigned staying) {
+ * is stopped on chain instead, so the others can at worst found a new voter set. */
+static bool risks_read_quorum(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
+                              const struct ctl_instance *keeper) {
+    const unsigned responding = ctl_set_without(keeper->reaches, *set).count + 1;
     return ctl_instance_is(&s->at[idx], IS_WORKING, IS_GIVEN_UP) &&
            ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count > 0 &&
-           staying < voter_count - (voter_count + 1) / 4;
+           responding < keeper->voter_count - (keeper->voter_count + 1) / 4;
 }
 
 static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
@@ -93,7 +94,7 @@ static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
         if (staying <= count / 2 || (!has_voters && set->count > 1)) {
             return "that would cost the majority of the voters";
         }
-        if (risks_read_quorum(s, idx, s->at[i].voter_count, staying)) {
+        if (risks_read_quorum(s, idx, set, &s->at[i])) {
             return "too many voters would be missing at once";
         }
     }

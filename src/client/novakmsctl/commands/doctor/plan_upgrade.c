@@ -164,12 +164,13 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
     struct ctl_item *item = ctl_report_add(
         p->r, TOPIC_STOP, running.count > 0 ? &running : set,
         "The other nodes have the secret, the data and a majority without these instances.");
-    ctl_item_advise(item, "On the platform, shut down these instances and no others.");
+    ctl_item_advise(item, "On the platform, shut down only the instances in this step's heading.");
     if (ctl_set_without(p->old, *set).count == 0) {
         ctl_item_advise(item, "Then send the transactions, which stop all old instances on chain.");
     } else {
-        ctl_item_advise(item, "The transactions can wait, because the next stop repeats them. Send "
-                              "them only if this step stays for several minutes.");
+        ctl_item_advise(item,
+                        "Do not send the transactions below yet: the last batch includes them. "
+                        "Send them only if this step stays for several minutes.");
     }
     if (running.count == 0 && p->upgraded.count > 0 && missing > starting) {
         ctl_item_advise(item, "Meanwhile, deploy %u more of version %" PRIu64 ".",
