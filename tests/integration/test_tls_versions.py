@@ -209,8 +209,8 @@ SERVERS = pytest.mark.parametrize("version, offers", [(None, [[TLS13]]), (TLS12,
 
 
 def repeats(seen: Offers, offers: Offers) -> bool:
-    """The command repeats a read that fails."""
-    return seen == offers * max(1, len(seen) // len(offers))
+    """The command repeats a read that fails. Its deadline may end the last repetition early."""
+    return len(seen) >= len(offers) and seen == (offers * len(seen))[:len(seen)]
 
 
 def read_through(node: Node, tap: Tap, is_tunneled: bool, trusted: Path | None = None) -> str:
@@ -229,7 +229,9 @@ def test_the_version_that_works_is_kept(node: Node, certificate: Path, version: 
     with WebServer(node.http, answer(response), pem, version) as web, Tap(web.address) as tap:
         err = read_through(node, tap, is_tunneled, certificate)
     assert ("403" in err) == bool(response), err
-    assert web.heads and tap.offers == offers + offers[-1:] * (len(web.heads) - 1)
+    later = tap.offers[len(offers):]
+    assert web.heads and tap.offers == offers + offers[-1:] * len(later)
+    assert len(web.heads) in (len(later), len(later) + 1)  # The deadline may end the last connection.
 
 
 @ROUTES
