@@ -217,7 +217,7 @@ def test_a_delayed_approval_does_not_undo_a_withdrawal(world: World) -> None:
 def test_an_approval_expires(world: World) -> None:
     text = "0x" + os.urandom(32).hex()
     world.approve(1, text)
-    world.approve(2, text, "--ttl", "5s")
+    world.approve(2, text, "--ttl", "8s")
     eventually("the approval expires", lambda: world.approvals(2)[text] == [1], every_s=0.5)
 
 

@@ -235,8 +235,8 @@ def test_a_share_of_a_higher_generation_on_another_branch_needs_a_confirmation(
 def test_a_node_that_is_kept_in_the_past_uses_no_approval(tmp_path: pathlib.Path) -> None:
     """First its clock and its blocks agree, and only the hypervisor's clock is later. Then its light
     client shows a rotation, but not the older state that would confirm it."""
-    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).file), "REGISTRY_CACHE_TTL_SECONDS": "10",
-                "HASH_CONFIRMATIONS": "200"}
+    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).file), "HASH_CONFIRMATIONS": "200",
+                "REGISTRY_CACHE_TTL_SECONDS": "10"}
     with (Cluster(0, settings, direct=True, generations=True) as cluster,
           contextlib.closing(Helios(cluster.net.state["rpc_url"])) as helios):
         helios.await_head()

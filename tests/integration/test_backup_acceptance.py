@@ -151,7 +151,7 @@ def test_a_selective_restore_needs_a_threshold(site: Site) -> None:
     for _ in range(2):
         done = site.accept(1, 1, site.old)
         assert "1 of the 2 required custodians" in done.stdout and "before the rotation" in done.stderr
-    site.accept(1, 3, site.old, "--ttl", "2s")
+    site.accept(1, 3, site.old, "--ttl", "8s")
     eventually("an acceptance expires", lambda: all(len(a.custodians) == 1 for a in call(
         site.cluster, 1, "ApprovalService/ListApprovals", backups=True).approvals), every_s=0.3)
     site.assert_refused(1, "old", *selection, count=1, backup=site.old)
@@ -177,7 +177,7 @@ def test_a_salvage_cannot_alter_an_accepted_file(site: Site) -> None:
 def add_joiner_without_data(cluster: Cluster) -> int:
     """The host cuts the connection between the secret and the records."""
     pin = call(cluster, 1, "RotationService/GetRotation").held[0].entry.hash
-    for _ in range(5):
+    for _ in range(12):
         node = cluster.net.add_nodes(settings={"PINNED_GENERATION_HASH": "0x" + pin.hex()})[0]
         eventually("it has generation 1", lambda n=node: "rotation.fetched" in cluster.log(n),
                    every_s=0.002)

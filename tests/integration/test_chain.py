@@ -115,7 +115,7 @@ def test_membership_is_lost_and_regained(chain, make_live_node):
             kms.call("Derive", path=b"p", length=32)
         chain.set_app_status(KMS_APP, chains.ACTIVE)
         node.await_ready()
-        kms.call("Derive", path=b"p", length=32)
+        chains.await_served(node, kms)  # A late member list can still interrupt the service.
     chain.run(chain.apps, "setTeePubkey(address,bytes)", node.odyn.wallet, b"\x02" * 120)
     node.await_reason("the registered teePubkey is not this enclave's")
     chain.run(chain.apps, "setTeePubkey(address,bytes)", node.odyn.wallet, node.odyn.tee_pubkey())

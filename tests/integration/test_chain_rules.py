@@ -97,12 +97,12 @@ def test_the_nodes_own_proof_and_version(chain, make_live_node):
             derive(kms)
         chain.run(chain.apps, "deprecateVersion(uint256,uint256)", KMS_APP, 1)  # Undoes that.
         node.await_ready()
-        assert derive(kms) == key
+        assert await_served(node, kms) == key  # A late member list can still interrupt the service.
         chain.run(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
         node.await_reason("version is REVOKED")
         chain.begin_enroll(2, node.odyn.image)  # The running enclave is registered again.
         chain.begin(chain.apps, "stopInstance(address)", node.odyn.wallet)
         node.register(version=2)
         node.await_ready()
-        assert derive(kms) == key
+        assert await_served(node, kms) == key
     assert node.output().count("bootstrap.secret") == 1

@@ -249,7 +249,7 @@ def test_data_is_never_changed(ctl):
     ctl("delete", data)
 
 
-@pytest.mark.parametrize("text, ms", [("1500ms", 1500), ("90s", 90000), ("10m", 600000),
+@pytest.mark.parametrize("text, ms", [("600500ms", 600500), ("90s", 90000), ("10m", 600000),
                                       ("2h", 7200000), ("3650d", 3650 * 86400000)])
 def test_ttl_units(ctl, text, ms):
     ctl("put", "ttl", "v", "--ttl", text)

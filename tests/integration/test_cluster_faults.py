@@ -47,15 +47,15 @@ def test_each_node_is_killed_in_turn(cluster):
 
 def test_both_sides_of_a_partition_serve_and_converge(cluster):
     """The cut node serves those on its side; a quorum it has not."""
-    cluster.order(2, "cut")
     with Load(cluster, keys=50) as load:
-        load.await_acked(10)
-        with cluster.connect(2, past_the_wire=True) as alone:
+        with cluster.connect_known(2, past_the_wire=True) as alone:
+            # After 5 s of silence, the node would refuse a QUORUM write without storing it.
+            cluster.order(2, "cut")
             alone.call("Put", key=b"keep/alone", value=b"from the cut side", durability=LOCAL)
             with fails(DEADLINE_EXCEEDED, "stored"):
                 alone.call("Put", timeout_ms=2000, key=b"keep/alone-too", value=b"x",
                            durability=QUORUM)
-        load.await_acked(10)
+        load.await_acked(20)
         assert cluster.value(1, b"keep/alone") is None
         cluster.order(2, "heal")
         load.await_acked(10)

@@ -72,7 +72,7 @@ def test_a_receipt_is_an_error_until_its_block_is_seen(chain: Chain, helios: Hel
 
 
 def test_an_old_head_is_out_of_sync(chain: Chain, helios: Helios) -> None:
-    head = chain.block()[0]
+    head = int(helios.ask("eth_blockNumber"), 16)  # The chain's may be newer.
     helios.set(head_age_s=-10)
     wants: list[tuple[str, list[Any]]] = [
         ("eth_blockNumber", []), ("eth_gasPrice", []), ("eth_call", [own_id(chain), "latest"]),

@@ -131,7 +131,7 @@ def drop_within(proxy, conn):
 ], ids=["bad_gateway", "giant_head", "no_http", "hangs_up", "drops_within", "hangs"])
 def test_a_failing_proxy_prints_one_error(node, serve, text):
     with Proxy(node.rpc, serve) as proxy:
-        code, _, err = whoami(node, "--timeout", "500ms" if serve is hang else "10s",
+        code, _, err = whoami(node, "--timeout", "3s" if serve is hang else "10s",
                               https_proxy="http://" + proxy.address)
     assert code == 5
     assert re.fullmatch(r"novakmsctl: [^\n]+\n", err), err

@@ -209,7 +209,7 @@ SERVERS = pytest.mark.parametrize("version, offers", [(None, [[TLS13]]), (TLS12,
 
 
 def repeats(seen: Offers, offers: Offers) -> bool:
-    """The command repeats a read that fails. Its deadline may end the last repetition early."""
+    """The command repeats a read that fails. A timeout may end the last repetition early."""
     return len(seen) >= len(offers) and seen == (offers * len(seen))[:len(seen)]
 
 
@@ -231,7 +231,7 @@ def test_the_version_that_works_is_kept(node: Node, certificate: Path, version: 
     assert ("403" in err) == bool(response), err
     later = tap.offers[len(offers):]
     assert web.heads and tap.offers == offers + offers[-1:] * len(later)
-    assert len(web.heads) in (len(later), len(later) + 1)  # The deadline may end the last connection.
+    assert len(web.heads) in (len(later), len(later) + 1)  # One connection may time out.
 
 
 @ROUTES

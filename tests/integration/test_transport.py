@@ -238,12 +238,12 @@ def test_deadline(make_node):
         call_id = waiting_get(conn, timeout_ms=100)
         assert conn.finish(call_id)[0].status in in_time
         conn.call("WhoAmI")
-        # The server's default is 10 s; the longest read wait that is configured is not reached.
-        longer = waiting_get(conn, timeout_ms=400)
-        shorter = waiting_get(conn, timeout_ms=100)
-        assert conn.finish(shorter)[0].status in in_time
-        assert longer not in conn.responses
-        assert conn.finish(longer)[0].status in in_time
+        # Each wait ends at its own deadline, whatever the order of the calls.
+        longest = waiting_get(conn, timeout_ms=50000)
+        for call_id in [waiting_get(conn, timeout_ms=ms) for ms in (400, 100)]:
+            assert conn.finish(call_id)[0].status in in_time
+        conn.call("WhoAmI")
+        assert longest not in conn.responses
 
 
 def test_cancel(make_node):
