@@ -228,7 +228,7 @@ def test_the_version_that_works_is_kept(node: Node, certificate: Path, version: 
     pem = certificate.with_name("pem").read_bytes()
     with WebServer(node.http, answer(response), pem, version) as web, Tap(web.address) as tap:
         err = read_through(node, tap, is_tunneled, certificate)
-    assert ("403" in err) == bool(response), err
+    assert (" 403" in err) == bool(response), err  # The port may contain these digits too.
     later = tap.offers[len(offers):]
     assert web.heads and tap.offers == offers + offers[-1:] * len(later)
     assert len(web.heads) in (len(later), len(later) + 1)  # One connection may time out.
