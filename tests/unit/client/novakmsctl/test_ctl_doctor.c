@@ -147,7 +147,8 @@ CHANGE(dropped, n->voter_count = 4)
 CHANGE(approving, n->traits |= REQUIRES_APPROVAL)
 CHANGE(approving_dropped, approving(n); n->voter_count = 5)
 CHANGE(approving_six, approving(n); n->voter_count = 6)
-CHANGE(approving_disowned, approving_six(n); disowned(n); ctl_set_add(&n->reaches, 2))
+CHANGE(approving_disowned, approving_six(n); disowned(n); ctl_set_add(&n->reaches, 2); n->reachable_count = 5)
+CHANGE(approving_joiner, approving(n); ctl_set_add(&n->reaches, 6))
 
 #define SIX "1W 1W 1W 2W 2W 2W"
 /* For doctor, `want` has the ids of problems and advice. Otherwise it has the step's id, the first word of each
@@ -209,6 +210,7 @@ static struct row {
     { TO_2, "EE", "1l 1W 1W 2W 2W 2W", approving_dropped, "stop stop:1 stop:2" },
     { TO_2, "EE", "1W 1W 2W 2W 2W", approving_six, "wait" },
     { TO_2, "EE", "1W 1W 1O 2W 2W 2W", approving_disowned, "stop stop:1" },
+    { TO_2, "EE", SIX " 2J", approving_joiner, "stop stop:1" },
     { RECOVER, "E", "1Wu 1Wu 1W 1W 1W", approving, "stop stop:1 stop:2" },
     /* Two batches. */
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", dropped, "stop stop:1 stop:2 stop:3" },

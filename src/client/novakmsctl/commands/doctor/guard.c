@@ -51,13 +51,14 @@ static const char *copy_obstacle(const struct ctl_survey *s, size_t idx, bool as
 
 /* With approval on, one slow read of the registry can make all voters returning (rule C6). A read quorum is then
  * larger than a majority, and without one the voters cannot drop a node that was shut down. A node that is given up
- * is stopped on chain instead, so the others can at worst found a new voter set. */
+ * is stopped on chain instead, so the others can at worst form a new voter set. */
 static bool risks_read_quorum(const struct ctl_survey *s, size_t idx, const struct ctl_set *set,
                               const struct ctl_instance *keeper) {
-    const unsigned responding = ctl_set_without(keeper->reaches, *set).count + 1;
+    const unsigned leaving = keeper->reaches.count - ctl_set_without(keeper->reaches, *set).count;
+    const uint64_t needed = keeper->voter_count - (keeper->voter_count + 1) / 4;
     return ctl_instance_is(&s->at[idx], IS_WORKING, IS_GIVEN_UP) &&
-           ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count > 0 &&
-           responding < keeper->voter_count - (keeper->voter_count + 1) / 4;
+           ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count > 0 && keeper->voter_count != 0 &&
+           keeper->reachable_count + 1 < needed + leaving;
 }
 
 static const char *majority_obstacle(const struct ctl_survey *s, size_t idx,
