@@ -2,8 +2,10 @@
 """The plain port behind a real Caddy, which shares its connections to the node among its clients."""
 from __future__ import annotations
 
+import contextlib
 import http.client
 import json
+import select
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -13,17 +15,17 @@ import pytest
 
 import chain
 import harness
+from test_proxy import Proxy
 
 OWN = harness.ROOT / ".cache/bin/caddy"  # Where tools/setup has put it, if it did.
 PLACE = b"GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
-@pytest.fixture(scope="module")
-def caddy(node: harness.Node, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
+@contextlib.contextmanager
+def caddy_before(upstream: str, folder: Path) -> Iterator[tuple[str, int]]:
     """Its address. All as it is by default, but that HTTP/2 needs no TLS here."""
-    folder = tmp_path_factory.mktemp("caddy")
     address = ("127.0.0.1", chain.free_port())
-    handler = {"handler": "reverse_proxy", "upstreams": [{"dial": "%s:%d" % node.http}]}
+    handler = {"handler": "reverse_proxy", "upstreams": [{"dial": upstream}]}
     server = {"listen": ["%s:%d" % address], "protocols": ["h1", "h2c"],
               "routes": [{"handle": [handler]}]}
     config = {"admin": {"disabled": True, "config": {"persist": False}},
@@ -38,10 +40,18 @@ def caddy(node: harness.Node, tmp_path_factory: pytest.TempPathFactory) -> Itera
         assert process.poll() is None, (folder / "log").read_text()
         with socket.socket() as sock:
             return sock.connect_ex(address) == 0
-    harness.eventually("Caddy listens", listens)
-    yield address
-    process.kill()
-    process.wait()
+    try:
+        harness.eventually("Caddy listens", listens)
+        yield address
+    finally:
+        process.kill()
+        process.wait()
+
+
+@pytest.fixture(scope="module")
+def caddy(node: harness.Node, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
+    with caddy_before("%s:%d" % node.http, tmp_path_factory.mktemp("caddy")) as address:
+        yield address
 
 
 def ask(address: tuple[str, int], path: str, method: str = "GET", body: bytes | None = None,
@@ -80,17 +90,25 @@ def test_a_body_without_length(caddy: tuple[str, int]) -> None:
     assert ask(caddy, "/health")[0] == 200
 
 
-def test_a_kept_connection(node: harness.Node, caddy: tuple[str, int]) -> None:
-    """The node ends none that it has answered well on: Caddy's next request would be lost."""
-    def accepted() -> int:
-        return sum(1 for line in Path("/proc/net/tcp").read_text().splitlines()[1:]
-                   if int(line.split()[1].split(":")[1], 16) == node.http[1] and line.split()[3] == "01")
-    ask(caddy, "/health")
-    before = accepted()
-    assert before > 0
-    for _ in range(50):
-        assert ask(caddy, "/health")[0] == 200
-    assert accepted() == before
+def test_a_kept_connection(node: harness.Node, tmp_path: Path) -> None:
+    """The node ends none that it has answered well on: Caddy's next request would be lost.
+    Caddy may open a spare connection, or close one, so their exact number proves nothing."""
+    ended_by = []
+
+    def relay(proxy: Proxy, near: socket.socket) -> None:
+        with socket.create_connection(node.http) as far:
+            far.sendall(proxy.heads[-1])
+            while True:
+                source = select.select([far, near], [], [])[0][0]
+                if not (data := source.recv(1 << 16)):
+                    ended_by.append("node" if source is far else "Caddy")
+                    return
+                (near if source is far else far).sendall(data)
+
+    with Proxy(node.http, relay) as proxy, caddy_before(proxy.address, tmp_path) as caddy:
+        for _ in range(50):
+            assert ask(caddy, "/health")[0] == 200
+        assert "node" not in ended_by and len(proxy.heads) < 10
 
 
 def test_a_body_that_is_too_large(caddy: tuple[str, int]) -> None:
