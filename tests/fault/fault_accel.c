@@ -175,7 +175,7 @@ int main(void) {
     struct CMUnitTest tests[TEST_ROWS(rows) + 1] = {
         cmocka_unit_test(test_other_users_of_gmp_keep_their_allocator),
     };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_each_allocation, rows);
     return _cmocka_run_group_tests("fault_accel", tests, count, NULL, NULL);
 }

@@ -193,7 +193,7 @@ static void test_growth(void **state) {
 int main(void) {
     struct CMUnitTest tests[32] = { cmocka_unit_test(test_init), cmocka_unit_test(test_empty),
                                     cmocka_unit_test(test_growth) };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_call, call_rows);
     return _cmocka_run_group_tests("fault_store", tests, count, NULL, NULL);
 }

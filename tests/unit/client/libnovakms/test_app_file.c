@@ -288,7 +288,7 @@ int main(void) {
         cmocka_unit_test(test_a_line_is_written_as_it_was_read),
         cmocka_unit_test(test_the_longest_line),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_refusal, refusals);
     TEST_ADD_ROWS(tests, count, test_record, records);
     TEST_ADD_ROWS(tests, count, test_conflict, conflicts);

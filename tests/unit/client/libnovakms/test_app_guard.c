@@ -542,7 +542,7 @@ int main(void) {
         cmocka_unit_test(test_a_record_is_shown_as_declared_and_its_disable_stays),
         cmocka_unit_test(test_only_a_new_enable_ends_a_disable),
     };
-    size_t count = 12;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_request, rows);
     TEST_ADD_ROWS(tests, count, test_verify_mac, mac_rows);
     return cmocka_run_group_tests_name("app_guard", tests, open_file, close_file);

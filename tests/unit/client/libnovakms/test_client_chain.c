@@ -694,7 +694,7 @@ int main(void) {
         cmocka_unit_test(test_close_while_the_chain_hangs),
         cmocka_unit_test(test_registry_file_that_is_gone_for_a_while),
     };
-    size_t count = 22;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_cfg, cfg_rows);
     return _cmocka_run_group_tests("client_chain", tests, count, NULL, NULL);
 }

@@ -253,7 +253,7 @@ int main(void) {
         cmocka_unit_test(test_older_node_is_explained),
         cmocka_unit_test(test_unknown_outcome_after_a_refusal),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_failure, failures);
     return cmocka_run_group_tests_name("client_conditional", tests, NULL, NULL);
 }

@@ -420,7 +420,7 @@ int main(void) {
         cmocka_unit_test(test_secrets),
         cmocka_unit_test(test_only_published_keys_need_no_identity),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_retry, retries);
     TEST_ADD_ROWS(tests, count, test_no_key_of_another_generation, mixtures);
     return cmocka_run_group_tests_name("client_keys", tests, NULL, NULL);

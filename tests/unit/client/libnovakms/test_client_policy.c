@@ -245,13 +245,13 @@ static void test_list(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[3 + TEST_ROWS(next_rows) + TEST_ROWS(list_rows)] = {
+    struct CMUnitTest tests[4 + TEST_ROWS(next_rows) + TEST_ROWS(list_rows)] = {
         cmocka_unit_test(test_writes_are_safe),
         cmocka_unit_test(test_try_ms),
         cmocka_unit_test(test_ranks_of_all_pairs),
         cmocka_unit_test(test_head_start),
     };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_next, next_rows);
     TEST_ADD_ROWS(tests, count, test_list, list_rows);
     return cmocka_run_group_tests_name("client_policy", tests, NULL, NULL);

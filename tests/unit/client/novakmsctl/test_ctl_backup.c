@@ -285,7 +285,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_lost_response_leaves_no_gap, setup, teardown),
         cmocka_unit_test_setup_teardown(test_older_nodes, setup, teardown),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_answer, rows);
     return cmocka_run_group_tests_name("ctl_backup", tests, NULL, NULL);
 }

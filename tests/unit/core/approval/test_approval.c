@@ -352,7 +352,7 @@ int main(void) {
         TEST(test_an_admission_belongs_to_one_generation),
         TEST(test_a_full_roll_keeps_the_members_in_use),
     };
-    size_t count = 14;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_give, rows);
     return cmocka_run_group_tests_name("approval", tests, NULL, NULL);
 }

@@ -140,7 +140,7 @@ int main(void) {
         cmocka_unit_test(test_full_bucket_goes_before_empty_older_one),
         cmocka_unit_test(test_bucket_does_not_overflow),
     };
-    size_t count = 6;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_cfg, cfg_rows);
     return _cmocka_run_group_tests("auth_limiter", tests, count, NULL, NULL);
 }

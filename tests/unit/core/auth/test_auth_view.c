@@ -584,7 +584,7 @@ int main(void) {
         cmocka_unit_test(test_pending_is_bounded),
         cmocka_unit_test(test_full_tables),
     };
-    size_t count = 24;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_cfg_row, cfg_rows);
     return _cmocka_run_group_tests("auth_view", tests, count, NULL, NULL);
 }

@@ -202,7 +202,7 @@ int main(void) {
         cmocka_unit_test(test_members_have_changed),
         cmocka_unit_test(test_out_of_service),
     };
-    size_t count = 6;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_read_quorum_size, need_rows);
     return _cmocka_run_group_tests("replica_absence", tests, count, NULL, NULL);
 }

@@ -222,7 +222,7 @@ int main(void) {
         cmocka_unit_test(test_newcomers_are_bounded),
         cmocka_unit_test(test_nobody_serves_alone_before_the_founder_thinks_so),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_no_newcomer, birth_rows);
     return cmocka_run_group_tests_name("replica_birth", tests, NULL, NULL);
 }

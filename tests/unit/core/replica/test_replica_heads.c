@@ -84,7 +84,7 @@ int main(void) {
     struct CMUnitTest tests[1 + TEST_ROWS(level_rows)] = {
         cmocka_unit_test(test_an_older_node_repeats_its_head),
     };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_level, level_rows);
     return _cmocka_run_group_tests("replica_heads", tests, count, NULL, NULL);
 }

@@ -85,7 +85,7 @@ int main(void) {
         cmocka_unit_test(test_delayed_member_does_not_count),
         cmocka_unit_test(test_silent_member_does_not_count),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_fastest_majority_is_prompt, rows);
     return _cmocka_run_group_tests("replica_pace", tests, count, NULL, NULL);
 }

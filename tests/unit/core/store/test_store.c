@@ -436,7 +436,7 @@ int main(void) {
         cmocka_unit_test(test_quota_expired),
         cmocka_unit_test(test_only_new),
     };
-    size_t count = 11;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_refuse, refuse_rows);
     TEST_ADD_ROWS(tests, count, test_cfg, cfg_rows);
     return _cmocka_run_group_tests("store", tests, count, NULL, NULL);

@@ -490,7 +490,7 @@ int main(void) {
         cmocka_unit_test(test_collect_then_write),
         cmocka_unit_test(test_horizon_rise_count),
     };
-    size_t count = 15;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_join, join_rows);
     return _cmocka_run_group_tests("store_known", tests, count, NULL, NULL);
 }

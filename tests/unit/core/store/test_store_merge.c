@@ -377,7 +377,7 @@ int main(void) {
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_ahead),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_win, win_rows);
     TEST_ADD_ROWS(tests, count, test_refuse, refuse_rows);
     return _cmocka_run_group_tests("store_merge", tests, count, NULL, NULL);

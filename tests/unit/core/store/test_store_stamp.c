@@ -73,7 +73,7 @@ static void test_parts(void **state) {
 
 int main(void) {
     struct CMUnitTest tests[64] = { cmocka_unit_test(test_parts) };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_next, next_rows);
     TEST_ADD_ROWS(tests, count, test_compare, compare_rows);
     return _cmocka_run_group_tests("store_stamp", tests, count, NULL, NULL);

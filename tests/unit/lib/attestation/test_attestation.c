@@ -531,7 +531,7 @@ int main(void) {
         cmocka_unit_test(test_every_prefix_is_refused),
         cmocka_unit_test(test_both_spellings_of_the_aws_root_agree),
     };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_row, rows);
     real_folder = text_variable("NOVA_NITRO_DOCUMENTS");
     if (real_folder != NULL) {

@@ -129,7 +129,7 @@ int main(void) {
         cmocka_unit_test(test_close),
         cmocka_unit_test(test_held_bytes),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_limit, limit_rows);
     return cmocka_run_group_tests_name("arena", tests, NULL, NULL);
 }

@@ -126,7 +126,7 @@ static void test_memory_limit(void **state) {
 int main(void) {
     struct CMUnitTest tests[1 + TEST_ROWS(rows) + TEST_ROWS(limit_rows)] = { cmocka_unit_test(
         test_read) };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_field, rows);
     TEST_ADD_ROWS(tests, count, test_memory_limit, limit_rows);
     return _cmocka_run_group_tests("process", tests, count, NULL, NULL);

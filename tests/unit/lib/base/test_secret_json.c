@@ -304,7 +304,7 @@ int main(void) {
         cmocka_unit_test(test_long), cmocka_unit_test(test_json_depth),
         cmocka_unit_test(test_every_byte)
     };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_json, json_rows);
     TEST_ADD_ROWS(tests, count, test_hex, hex_rows);
     TEST_ADD_ROWS(tests, count, test_take, take_rows);

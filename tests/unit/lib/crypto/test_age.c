@@ -330,7 +330,7 @@ int main(void) {
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_small_order_recipient),
     };
-    size_t count = 9;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_recipient_text, text_rows);
     return cmocka_run_group_tests_name("age", tests, NULL, NULL);
 }

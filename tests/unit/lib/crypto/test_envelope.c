@@ -199,7 +199,7 @@ int main(void) {
         cmocka_unit_test(test_public_key_forms), cmocka_unit_test(test_invalid_points),
         cmocka_unit_test(test_close_of_zero),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_scalar, scalar_rows);
     return cmocka_run_group_tests_name("envelope", tests, NULL, NULL);
 }

@@ -165,7 +165,7 @@ int main(void) {
         cmocka_unit_test(test_numbers_out_of_range),
         cmocka_unit_test(test_other_text_gives_other_wallet),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_key_range, key_rows);
     return cmocka_run_group_tests_name("eth", tests, NULL, NULL);
 }

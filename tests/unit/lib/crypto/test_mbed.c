@@ -78,7 +78,7 @@ int main(void) {
     struct CMUnitTest tests[TEST_ROWS(rows) + 1] = {
         cmocka_unit_test(test_a_draw_out_of_range_is_repeated),
     };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_range_of_scalars, rows);
     return _cmocka_run_group_tests("mbed", tests, count, NULL, NULL);
 }

@@ -270,7 +270,7 @@ int main(void) {
         cmocka_unit_test(test_encode_refuses_v),
         cmocka_unit_test(test_room),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_raw, raw_rows);
     TEST_ADD_ROWS(tests, count, test_s, s_rows);
     return cmocka_run_group_tests_name("eip1559", tests, NULL, NULL);

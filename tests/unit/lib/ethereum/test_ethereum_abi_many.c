@@ -123,7 +123,7 @@ int main(void) {
         cmocka_unit_test(test_answers),
         cmocka_unit_test(test_lengths),
     };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_refused, rows);
     return _cmocka_run_group_tests("ethereum_abi_many", tests, count, NULL, NULL);
 }

@@ -661,7 +661,7 @@ int main(void) {
         cmocka_unit_test(test_loopback_needs_no_proxy),
         cmocka_unit_test(test_proxy_password_is_not_told),
     };
-    size_t count = 12;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);
     TEST_ADD_ROWS(tests, count, test_error, error_rows);
     TEST_ADD_ROWS(tests, count, test_quantity, quantity_rows);

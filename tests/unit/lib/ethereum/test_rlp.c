@@ -172,7 +172,7 @@ int main(void) {
     memset(filler, 0xaa, sizeof(filler));
     struct CMUnitTest tests[1 + TEST_ROWS(string_rows) + TEST_ROWS(list_rows) +
                             TEST_ROWS(number_rows)] = { cmocka_unit_test(test_u256_limits) };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_string, string_rows);
     TEST_ADD_ROWS(tests, count, test_list, list_rows);
     TEST_ADD_ROWS(tests, count, test_number, number_rows);

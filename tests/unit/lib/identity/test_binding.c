@@ -501,7 +501,7 @@ int main(void) {
         cmocka_unit_test(test_encoding),
         cmocka_unit_test(test_foreign_certificate),
     };
-    size_t count = 9;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_dates, date_rows);
     return cmocka_run_group_tests_name("binding", tests, NULL, NULL);
 }

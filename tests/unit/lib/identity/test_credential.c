@@ -289,7 +289,7 @@ int main(void) {
         cmocka_unit_test(test_signers_that_fail),
         cmocka_unit_test(test_references_across_threads),
     };
-    size_t count = 7;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_hosts, host_rows);
     TEST_ADD_ROWS(tests, count, test_lifetime, lifetime_rows);
     return cmocka_run_group_tests_name("credential", tests, open_wallet, close_wallet);

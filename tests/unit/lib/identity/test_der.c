@@ -72,7 +72,7 @@ int main(void) {
     struct CMUnitTest tests[TEST_ROWS(read_rows) + 1] = {
         cmocka_unit_test(test_write_then_read),
     };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_read, read_rows);
     return cmocka_run_group_tests_name("der", tests, NULL, NULL);
 }

@@ -243,7 +243,7 @@ int main(void) {
         cmocka_unit_test(test_create_then_load),
         cmocka_unit_test(test_signer_refuses_identity_texts),
     };
-    size_t count = 7;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_load, load_rows);
     return cmocka_run_group_tests_name("keyfile", tests, NULL, NULL);
 }

@@ -337,7 +337,7 @@ int main(void) {
         cmocka_unit_test(test_longest_request),     cmocka_unit_test(test_nul_in_answer),
         cmocka_unit_test(test_head_length),
     };
-    size_t count = 9;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_url, url_rows);
     TEST_ADD_ROWS(tests, count, test_except, except_rows);
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);

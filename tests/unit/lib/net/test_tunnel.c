@@ -288,7 +288,7 @@ int main(void) {
         cmocka_unit_test(test_close_while_it_hangs),
         cmocka_unit_test(test_proxy_refuses),
     };
-    size_t count = 3;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_dial, proxy_rows);
     return short_send_run("tunnel", tests, count);
 }

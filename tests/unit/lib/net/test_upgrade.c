@@ -319,7 +319,7 @@ int main(void) {
         WITH_WEB(test_smuggled_record), WITH_WEB(test_giant_answer),
         WITH_WEB(test_no_tls),          WITH_WEB(test_node),
     };
-    size_t count = 8;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);
     return _cmocka_run_group_tests("upgrade", tests, count, NULL, NULL);
 }

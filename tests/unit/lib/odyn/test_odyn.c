@@ -386,7 +386,7 @@ int main(void) {
         cmocka_unit_test(test_unreachable),
         cmocka_unit_test(test_cfg_limits),
     };
-    size_t count = 13;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_row, rows);
     TEST_ADD_ROWS(tests, count, test_url, url_rows);
     return cmocka_run_group_tests_name("odyn", tests, NULL, NULL);

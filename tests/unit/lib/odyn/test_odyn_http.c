@@ -91,7 +91,7 @@ static void test_framing_is_bounded(void **state) {
 
 int main(void) {
     struct CMUnitTest tests[1 + TEST_ROWS(rows)] = { cmocka_unit_test(test_framing_is_bounded) };
-    size_t count = 1;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_row, rows);
     return cmocka_run_group_tests_name("odyn_http", tests, NULL, NULL);
 }

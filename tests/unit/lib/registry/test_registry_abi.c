@@ -451,7 +451,7 @@ int main(void) {
         cmocka_unit_test(test_single_values), cmocka_unit_test(test_revert_custom),
         cmocka_unit_test(test_escape),
     };
-    size_t count = 9;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_corrupted_encoding, rows);
     TEST_ADD_ROWS(tests, count, test_revert, revert_rows);
     ASSERT(count <= TEST_ROWS(tests));

@@ -525,7 +525,7 @@ int main(void) {
         CHAIN_TEST(test_generations_without_the_past),
         cmocka_unit_test(test_cfg),
     };
-    size_t count = 19;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_lie, lie_rows);
     TEST_ADD_ROWS(tests, count, test_depth, depth_rows);
     ASSERT(count <= TEST_ROWS(tests));

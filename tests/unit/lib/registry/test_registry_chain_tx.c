@@ -248,7 +248,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_send, setup, teardown),
         cmocka_unit_test_setup_teardown(test_receipt_errors, setup, teardown),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_send_refused, send_rows);
     TEST_ADD_ROWS(tests, count, test_receipt, receipt_rows);
     ASSERT(count <= TEST_ROWS(tests));

@@ -294,7 +294,7 @@ int main(void) {
         cmocka_unit_test(test_many),
         cmocka_unit_test(test_utf16),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_parse, parse_rows);
     return _cmocka_run_group_tests("registry_file_parse", tests, count, NULL, NULL);
 }

@@ -484,7 +484,7 @@ int main(void) {
         cmocka_unit_test(test_expired_binding),
         cmocka_unit_test(test_server_that_was_revoked),
     };
-    size_t count = 23;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_breach, breaches);
     return _cmocka_run_group_tests("channel_loss", tests, count, NULL, NULL);
 }

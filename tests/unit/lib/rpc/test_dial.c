@@ -87,7 +87,7 @@ int main(void) {
         cmocka_unit_test(test_target_length),
         cmocka_unit_test(test_bad_target),
     };
-    size_t count = 2;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_target, target_rows);
     return _cmocka_run_group_tests("dial", tests, count, NULL, NULL);
 }

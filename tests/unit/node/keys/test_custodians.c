@@ -155,7 +155,7 @@ int main(void) {
         cmocka_unit_test(test_approval),
         cmocka_unit_test(test_built_in),
     };
-    size_t count = 4;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_read, rows);
     return cmocka_run_group_tests_name("custodians", tests, NULL, NULL);
 }

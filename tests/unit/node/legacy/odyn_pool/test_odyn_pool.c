@@ -456,7 +456,7 @@ int main(void) {
         CASE(test_cfg),
         cmocka_unit_test_setup(test_unreachable, setup),
     };
-    size_t count = 18;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_argument, argument_rows);
     return cmocka_run_group_tests_name("odyn_pool", tests, NULL, NULL);
 }

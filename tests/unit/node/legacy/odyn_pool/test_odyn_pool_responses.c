@@ -224,7 +224,7 @@ int main(void) {
             CASE(test_other_wallet),
             CASE(test_signature_of_another_text),
         };
-    size_t count = 2;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);
     TEST_ADD_ROWS(tests, count, test_wire, wire_rows);
     TEST_ADD_ROWS(tests, count, test_form, form_rows);

@@ -210,7 +210,7 @@ int main(void) {
         CASE(test_bytes),
         cmocka_unit_test(test_property),
     };
-    size_t count = 5;
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_order, order_rows);
     return cmocka_run_group_tests_name("odyn_queue", tests, NULL, NULL);
 }
