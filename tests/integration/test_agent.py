@@ -415,6 +415,7 @@ def test_a_node_is_killed_during_a_write(pair: Agent, tap: Tap) -> None:
 def test_a_conditional_write_is_not_retried(node: Node, name: str, fields: dict[str, Any]) -> None:
     request = {"key": name.encode(), "value": LARGE, **fields}
     with Tap(node, cuts=True) as tap, Agent("--dev-dir", node.dir, "--server", tap.address) as agent:
+        agent.logged("agent.ready")  # Otherwise the tap may cut at the response to the first probe.
         with fails("UNKNOWN", "may still take effect"):
             agent.call(name, **request)
         assert tap.cut_count == 1
@@ -428,6 +429,7 @@ def test_a_wallet_survives_a_lost_response(node: Node) -> None:
     wallet = {"key": "wallet/eth/app/lost/blob", "value": b64(LARGE)}
     with Tap(node, cuts=True) as tap:
         with Agent("--dev-dir", node.dir, "--server", tap.address, "--platform-port", 0) as agent:
+            agent.logged("agent.ready")
             status, message = post(agent, "kv/put", wallet)
             assert status == 500 and "may still take effect" in message and tap.cut_count == 1
             tap.cuts = tap.holds = False
@@ -451,6 +453,7 @@ def test_the_only_node_is_killed_and_comes_back(node: Node, tap: Tap) -> None:
 
 def test_the_agent_is_killed_during_a_write(node: Node, tap: Tap) -> None:
     with Agent("--dev-dir", node.dir, "--server", tap.address, "--", "cat") as agent:
+        agent.logged("agent.ready")
         call = agent.begin("Put", key=b"made", value=LARGE)
         assert tap.is_holding.wait(DEADLINE_S)
         agent.kill()

@@ -123,8 +123,7 @@ def test_no_port_uses_a_node_without_the_signer(make_node: Any, tmp_path: pathli
     options = ("--server", f"{node.rpc[0]}:{node.rpc[1]}", "--server-wallet", node.wallet, "--identity",
                node.dir / "app.key", "--platform-port=0", "--aws-kms-port=0")
     put: Any = "POST", "/v1/kms/kv/put", {"key": "k", "value": "dg=="}, {}
-    with Agent("--app", app_file(tmp_path, settings=binding(ADDRESS)), "--timeout=2s",
-               *options) as agent:
+    with Agent("--app", app_file(tmp_path, settings=binding(ADDRESS)), *options) as agent:
         agent.logged("agent.unready .*another master secret")
         code, text = platform_request(agent, *put)
         assert code == 400 and "another master secret" in text

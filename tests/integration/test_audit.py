@@ -99,6 +99,8 @@ def test_each_reader_sees_what_is_theirs(audited: Node, tmp_path: pathlib.Path) 
             app.conn.call("Get", key=b"private-key")
             app.conn.call("KeyService/Sign", name="orders", input=bytes(32))
         instance = app.conn.call("WhoAmI")
+    # Repeats are logged when the period ends, which can be after the first uses of the key.
+    await_total(as_owner(app), 3, "store.called", method="get")
     found = await_total(as_owner(app), 3, "key.used", name="orders", method="sign", key_version=2,
                         instance_id=instance.instance_id, version_id=instance.version_id)
     assert [(e["kind"], e["name"], e.get("key_version")) for e in found if e["kind"] in (

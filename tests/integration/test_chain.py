@@ -176,6 +176,8 @@ def test_odyn_has_another_wallet(chain, make_live_node):
     assert "identity.changed" in node.output()
     chain.stop_instance(former)
     node.register()
+    with node.connect_app() as kms:  # A late member list could still interrupt the service.
+        node.eventually("the member list has the new wallet", lambda: own_entries(kms))
     node.await_ready()
     assert node.page("/status")[1]["node"]["tee_wallet"] == node.odyn.wallet
     assert check_serves(node) == key

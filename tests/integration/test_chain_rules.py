@@ -69,11 +69,18 @@ def test_an_app_id_that_does_not_fit(chain, make_live_node):
         node.output().index("node.serving"):]
 
 
+def own_instance_id(kms):
+    """In the node's member list, which follows the chain later than its own entry; 0 if it is absent."""
+    nodes = kms.call("NodeService/ListNodes").nodes
+    return max((node.instance_id for node in nodes if node.is_self), default=0)
+
+
 def test_the_nodes_own_proof_and_version(chain, make_live_node):
     node = make_live_node()
     node.await_ready()
     with node.connect_app() as kms:
         key = derive(kms)
+        first_id = node.eventually("the member list has the node", lambda: own_instance_id(kms))
         chain.stop_instance(node.odyn.wallet)
         node.await_reason("instance is STOPPED")
         chain.begin(chain.apps, "setVerifier(uint256,address)", KMS_APP, chains.ZERO_ADDRESS)
@@ -84,8 +91,9 @@ def test_the_nodes_own_proof_and_version(chain, make_live_node):
         chain.begin(chain.apps, "setVerifier(uint256,address)", KMS_APP, chain.verifier)
         chain.begin(chain.apps, "stopInstance(address)", node.odyn.wallet)
         node.register()
+        node.eventually("the member list has the new instance", lambda: own_instance_id(kms) > first_id)
         node.await_ready()
-        assert derive(kms) == key
+        assert await_served(node, kms) == key
         # A deprecated version goes on, a revoked one does not.
         said = len(node.output())
         chain.run(chain.apps, "deprecateVersion(uint256,uint256)", KMS_APP, 1)

@@ -137,7 +137,9 @@ def test_a_batch_waits_for_each_wallet_key(conns: list[Conn]) -> None:
 def test_the_largest_values_are_decided(conns: list[Conn]) -> None:
     keys = [b"large-%d" % index for index in range(3)]
     value = b"v" * 1048576
-    sent = [conns[0].send_call("PutIf", key=key, value=value, condition=IF_ABSENT) for key in keys]
+    # A node gives up after half of the timeout, which is 10 s by default.
+    sent = [conns[0].send_call("PutIf", 120000, key=key, value=value, condition=IF_ABSENT)
+            for key in keys]
     for key, call in zip(keys, sent):
         assert call().version == latest(conns[2], key).version
 

@@ -107,8 +107,7 @@ def test_a_member_of_the_registry_is_accepted(identity, tmp_path):
     with ImpostorServer(wallet.pem(), ssl.TLSVersion.TLSv1_2) as server:
         done = ctl("--server", "%s:%d" % server.address, "--registry", path, "--identity", identity,
                    "derive", "p")
-        assert done.returncode != 0
-        assert server.certificates >= 1
+    assert done.returncode != 0 and server.certificates >= 1
 
 
 def test_the_fake_server_would_notice(identity):
@@ -116,8 +115,7 @@ def test_the_fake_server_would_notice(identity):
     wallet = Wallet()
     with ImpostorServer(wallet.pem(), ssl.TLSVersion.TLSv1_2) as server:
         done = ask(server, identity, wallet.text)
-        assert done.returncode != 0
-        assert server.certificates >= 1
+    assert done.returncode != 0 and server.certificates >= 1
 
 
 def test_a_server_that_speaks_no_tls(identity):

@@ -529,7 +529,7 @@ def test_no_signal_kills_a_node_by_accident(tmp_path):
             node.process.send_signal(number)
             conn.call("WhoAmI")
             # One at a time: ThreadSanitizer nests handlers, and libuv then deadlocks.
-            if number in numbers[:6]:
+            if number in (*numbers[:6], signal.SIGRTMIN):
                 harness.eventually("it is logged", lambda: "signal=%d " % number in node.output())
         conn.call("WhoAmI")
     node.stop()
@@ -538,14 +538,16 @@ def test_no_signal_kills_a_node_by_accident(tmp_path):
 def test_a_hangup_stops_the_node_gracefully(tmp_path):
     """The kernel says so, and the shell once more: neither cuts off the call under way, nor does the
     SIGTERM that may follow when the session is ended."""
-    node = Node(tmp_path, env={"READ_WAIT_MS": "2000"})
+    node = Node(tmp_path, env={"READ_WAIT_MS": "3000"})
     wallet, conn = node.new_app()
     with conn:
         call_id = begin_waiting_read(conn)
         node.process.send_signal(signal.SIGHUP)
         while conn.goaway is None:
-            conn.read_frame()
+            conn._keep(*conn.read_frame())
         node.process.send_signal(signal.SIGHUP)
+        # One at a time: ThreadSanitizer nests handlers, and libuv then deadlocks.
+        harness.eventually("it is logged", lambda: "name=HUP already draining" in node.output())
         node.process.send_signal(signal.SIGTERM)
         answer, _ = conn.finish(call_id)
         assert answer.status == harness.NOT_FOUND and answer.details.may_miss

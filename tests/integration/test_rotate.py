@@ -133,6 +133,10 @@ def test_a_wrong_entry_is_skipped(owner: Owner) -> None:
         str(number), "generation", str(number), "hash:", entry["hash"], "parent", "hash:",
         entry["parent_hash"], "encrypted", "parent:", wrong]
     owner.await_state("missing", 0)
+    # Only a node that has read the entry is sent the skip; another hears of it later.
+    eventually("each node has read the entry", lambda: all(
+        owner.rotate("--status", "--server", node["server"])["state"] == "missing"
+        for node in state["nodes"]), every_s=0.4)
     assert f"--skip {number}" in owner.ctl("rotate", *owner.signs, code=OTHER).stderr
     assert "everything under it is lost" in owner.ctl("rotate", "--skip", number).stdout
     skip = owner.signed_elsewhere("--skip", number)

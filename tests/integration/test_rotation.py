@@ -307,7 +307,8 @@ def test_wrong_entries_are_reported_and_skipped(cluster: Cluster) -> None:
     chain.append_generation(2, keccak256(b"unknown"), parent, bytes(32))
     await_status(cluster.nodes, generation=1, missing=2)
     assert "nova_kms_rotation_missing_generation 2\n" in first.metrics()
-    assert first.page("/health")[0] == 200 and "rotation.missing generation=2" in first.output()
+    first.eventually("it warns", lambda: "rotation.missing generation=2" in first.output())
+    assert first.page("/health")[0] == 200
     with fails(FAILED_PRECONDITION, "lacks the secret of entry 2"):
         prepare(first, 3)
     unknown, = state(second).missing

@@ -209,8 +209,11 @@ SERVERS = pytest.mark.parametrize("version, offers", [(None, [[TLS13]]), (TLS12,
 
 
 def repeats(seen: Offers, offers: Offers) -> bool:
-    """The command repeats a read that fails. A timeout may end the last repetition early."""
-    return len(seen) >= len(offers) and seen == (offers * len(seen))[:len(seen)]
+    """The command repeats a read that fails. A timeout may end one repetition early."""
+    starts = [at for at, offer in enumerate(seen) if offer == offers[0]]
+    reads = [seen[at:end] for at, end in zip(starts, [*starts[1:], len(seen)])]
+    return (starts[:1] == [0] and offers in reads and sum(read != offers for read in reads) <= 1
+            and all(read == offers[:len(read)] for read in reads))
 
 
 def read_through(node: Node, tap: Tap, is_tunneled: bool, trusted: Path | None = None) -> str:

@@ -385,6 +385,8 @@ static void end_cb(void *ctx, int signum, bool is_again) {
         _exit(128 + signum);
     }
     if (node->phase == NODE_DRAINING) {
+        LOG_LIMITED(INFO, "node.signal", "signal=%d name=%s already draining", signum,
+                    signals_name(signum));
         return;
     }
     node->phase = NODE_DRAINING;

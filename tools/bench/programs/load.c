@@ -301,14 +301,24 @@ static bool is_over(const struct load *load) {
            clock_mono_us() - load->started_at_us >= load->cfg->duration_ms * 1000;
 }
 
+/* There is no figure without an answer and the server's CPU time, however slow the machine. A load
+ * with a limit may have nothing more to ask. */
+static bool has_figure(const struct load *load) {
+    if (load->counted_count == 0 || load->cfg->request_count > 0) {
+        return load->counted_count > 0;
+    }
+    uint64_t cpu_ns = 0;
+    const struct rc rc = process_cpu_ns(load->cfg->server_pid, &cpu_ns);
+    return rc.err != E_OK || cpu_ns > load->started_cpu_ns; /* The caller reports an error. */
+}
+
 static RC run_open(struct load *load) {
     const struct load_cfg *cfg = load->cfg;
     uint64_t began_at_us = clock_mono_us();
     for (uint32_t i = 0; cfg->rate_per_second == 0 && i < cfg->connection_count; i++) {
         TRY(ask(load, &load->conns[i], cfg->inflight));
     }
-    /* There is no figure without an answer, however slow the machine. */
-    while (!is_over(load) || load->counted_count == 0) {
+    while (!is_over(load) || !has_figure(load)) {
         if (!load->is_counting && clock_mono_us() - began_at_us >= cfg->warmup_ms * 1000) {
             TRY(start_counting(load));
         }

@@ -153,6 +153,7 @@ static void test_next_write_leaves_a_silent_server(void **state) {
     assert_true(novakms_put_start(w->client, &args, w, keep) > 0);
     struct novakms_result *r = wait_result(w);
     assert_result(r, NOVAKMS_DEADLINE_EXCEEDED);
+    RUN_UNTIL(w, !r->maybe_executed || w->servers[0].request_count > 0); /* It may be unread. */
     assert_int_equal(r->maybe_executed, w->servers[0].request_count > 0);
     novakms_free(&r);
     assert_true(put(w) > 0);

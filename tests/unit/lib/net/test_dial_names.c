@@ -69,11 +69,11 @@ static void on_dial(void *ctx, const struct net_wire *wire, const struct status 
     net_dial_close(&w->dial, w, on_dial_closed);
 }
 
-static void dial(struct world *w) {
+static void dial(struct world *w, uint32_t timeout_ms) {
     const struct net_target target = { .host = "node.test", .port = 8443 };
     const struct net_dial_cfg cfg = { .loop = &w->loop,
                                       .target = &target,
-                                      .timeout_ms = TIMEOUT_MS };
+                                      .timeout_ms = timeout_ms };
     assert_int_equal(uv_loop_init(&w->loop), 0);
     assert_ok(net_dial_start(&w->dial, &cfg, w, on_dial));
     while (w->dial_count == 0) {
@@ -113,7 +113,7 @@ static void test_a_silent_address_leaves_time_for_the_next(void **state) {
     fds[0][2] = listen_at(&found[0], true, fds[0]);
     fds[1][2] = listen_at(&found[1], false, fds[1]);
     found_count = 2;
-    dial(&w);
+    dial(&w, 10 * TIMEOUT_MS); /* The second half outlasts a stall. */
     if (w.fd < 0) {
         fail_msg("%s", w.why.text);
     }
@@ -135,7 +135,7 @@ static void test_a_lookup_that_does_not_end(void **state) {
     sem_t sem;
     assert_int_equal(sem_init(&sem, 0, 0), 0);
     gate = &sem;
-    dial(&w);
+    dial(&w, TIMEOUT_MS);
     assert_int_equal(w.fd, -1);
     assert_string_equal(w.why.text, "cannot connect to node.test:8443: timed out");
     assert_int_equal(w.closed_count, 0);

@@ -247,7 +247,6 @@ static void test_wallet_limit(void **state) {
 static void test_anonymous_limits(void **state) {
     (void)state;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ .conn_anonymous_max = 1,
-                                                         .anonymous_idle_timeout_ms = SHORT_MS,
                                                          .anonymous_calls_per_second_max = 3 });
     struct client first = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
     struct client second = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
@@ -266,9 +265,17 @@ static void test_anonymous_limits(void **state) {
     }
     struct frame frame = client_response(&first, 4, STATUS_RESOURCE_EXHAUSTED);
     assert_int_equal(frame.header.kind.response.details.retry_after_ms, 1000);
-    client_goaway(&first, STATUS_DEADLINE_EXCEEDED); /* Idle. */
     client_close(&first);
     client_close(&second);
+}
+
+static void test_anonymous_idle(void **state) {
+    (void)state;
+    fixture_start(&the_fixture, (struct rpc_server_cfg){ .anonymous_idle_timeout_ms = SHORT_MS });
+    struct client c = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
+    assert_ok(c.rc);
+    client_goaway(&c, STATUS_DEADLINE_EXCEEDED);
+    client_close(&c);
 }
 
 static void test_idle(void **state) {
@@ -493,6 +500,7 @@ int main(void) {
         CASE(test_idle),
         CASE(test_wallet_limit),
         CASE(test_anonymous_limits),
+        CASE(test_anonymous_idle),
         CASE(test_unfinished_frame),
         CASE(test_buffer_budget),
         CASE(test_placement),

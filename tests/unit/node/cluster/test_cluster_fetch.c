@@ -97,6 +97,16 @@ static void test_ask(void **state) {
     (void)add_member(w, status_silent);
     add_member(w, NULL)->server.is_mute = true;
     scripted_stop_listening(&add_member(w, NULL)->server);
+    world_list(w, 0x0f); /* Their handshakes must not count against the question's time. */
+    const uint64_t end_ms = clock_mono_ms() + WORLD_RUN_MS_MAX;
+    do {
+        assert_true(clock_mono_ms() < end_ms);
+        world_beside(w, ask_beside);
+    } while (the_fetch.peers.reached_count < 4);
+    for (size_t i = 0; i < 4; i++) {
+        w->members[i]->server.accept_count = 0;
+        w->members[i]->server.request_count = 0;
+    }
     world_list(w, 0xff);
     world_beside(w, ask_beside);
     assert_ok(the_fetch.rc);
@@ -107,7 +117,7 @@ static void test_ask(void **state) {
     world_beside(w, ask_beside);
     assert_int_equal(the_fetch.peers.reached_count, 4);
     for (size_t i = 0; i < 4; i++) {
-        assert_int_equal(w->members[i]->server.accept_count, 1);
+        assert_int_equal(w->members[i]->server.accept_count, 0);
         assert_int_equal(w->members[i]->server.request_count, 2);
     }
     memset(w->list, 0, sizeof(*w->list));

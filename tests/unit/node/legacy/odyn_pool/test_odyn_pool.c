@@ -168,6 +168,23 @@ static void test_unreachable(void **state) {
 
 /* ---- Time ---- */
 
+static uint64_t frozen_ms; /* Unless 0, the time that the pool sees. */
+
+uint64_t fake_now(const uv_loop_t *of) __asm__("__wrap_uv_now");
+uint64_t real_now(const uv_loop_t *of) __asm__("__real_uv_now");
+
+uint64_t fake_now(const uv_loop_t *of) {
+    return frozen_ms != 0 ? frozen_ms : real_now(of);
+}
+
+/* No deadline passes before Odyn has that many requests. */
+static void thaw_after(unsigned request_count) {
+    while (mock.request_count < request_count) {
+        assert_int_not_equal(uv_run(&loop, UV_RUN_ONCE), 0);
+    }
+    frozen_ms = 0;
+}
+
 static struct mock_reply hang(const char *request, size_t len) {
     (void)request;
     (void)len;
@@ -180,10 +197,12 @@ static void test_deadline(void **state) {
     struct outcome out[10] = { 0 };
     struct outcome last = { 0 };
     mock.answer = hang;
+    frozen_ms = real_now(&loop);
     for (size_t i = 0; i < TEST_ROWS(out); i++) {
         const struct odyn_job_cfg cfg = job_cfg(&out[i], i, i == 9 ? LONG_MS : 50);
         assert_ok(begin_as(&out[i], i % 2 == 0 ? DECRYPT : SIGN, SEALED_21, &cfg));
     }
+    thaw_after(4);
     for (size_t i = 0; i < 9; i++) {
         wait_for(&out[i]);
         assert_int_equal(out[i].err, E_TIMEOUT);
@@ -317,12 +336,11 @@ static void test_cancelled_hangs(void **state) {
     struct outcome next = { 0 };
     reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     mock.answer = hang;
+    frozen_ms = real_now(&loop);
     const struct odyn_job_cfg cfg = job_cfg(&out, 1, 50);
     assert_ok(begin_as(&out, SIGN, "hello", &cfg));
     begin(&next, SIGN);
-    while (mock.request_count == 0) {
-        assert_int_not_equal(uv_run(&loop, UV_RUN_ONCE), 0);
-    }
+    thaw_after(1);
     odyn_job_cancel(&out.job);
     mock.answer = mock_good;
     wait_for(&next);
