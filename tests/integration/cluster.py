@@ -21,7 +21,6 @@ from harness import (BUILD, NOT_FOUND, UNAVAILABLE, CallError, Closed, Conn, Wal
                      parse_address)
 
 sys.path.insert(0, str(harness.ROOT / "tools/internal/testbed"))
-sys.dont_write_bytecode = True
 import devnet_base  # noqa: E402
 import devnet_lib  # noqa: E402
 from devnet_base import Failure, is_running  # noqa: E402

@@ -21,6 +21,7 @@ from typing import Any, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 STOP_S = 5  # How long a process may take to end, unless it has more to do.
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 Thing = TypeVar("Thing")
 Process = dict[str, Any]  # name, pid, started, log: as devnet.json has it.
@@ -67,11 +68,10 @@ def run(*command: str, **environment: str) -> str:
 
 def http(url: str, body: Any = None, timeout_s: float = 5) -> tuple[int, str]:
     """Status and text of a call on loopback, whatever http_proxy says."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     request = urllib.request.Request(url, data=None if body is None else json.dumps(body).encode(),
                                      headers={"Content-Type": "application/json"})
     try:
-        with opener.open(request, timeout=timeout_s) as answer:
+        with DIRECT.open(request, timeout=timeout_s) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
