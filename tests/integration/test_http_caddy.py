@@ -100,7 +100,10 @@ def test_a_kept_connection(node: harness.Node, tmp_path: Path) -> None:
             far.sendall(proxy.heads[-1])
             while True:
                 source = select.select([far, near], [], [])[0][0]
-                if not (data := source.recv(1 << 16)):
+                data = b""
+                with contextlib.suppress(ConnectionResetError):
+                    data = source.recv(1 << 16)
+                if not data:
                     ended_by.append("node" if source is far else "Caddy")
                     return
                 (near if source is far else far).sendall(data)

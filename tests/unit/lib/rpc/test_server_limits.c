@@ -273,7 +273,8 @@ static void test_anonymous_idle(void **state) {
     (void)state;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ .anonymous_idle_timeout_ms = SHORT_MS });
     struct client c = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
-    assert_ok(c.rc);
+    client_request(&c, 1, STATUS_METHOD, SPAN_EMPTY, 0);
+    client_response(&c, 1, STATUS_OK);
     client_goaway(&c, STATUS_DEADLINE_EXCEEDED);
     client_close(&c);
 }
