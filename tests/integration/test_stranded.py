@@ -245,9 +245,9 @@ def test_a_wrong_entry_strands_neither_the_data_nor_the_recovery(tmp_path: pathl
             site.backup("later", "--unproven", at=0)
             assert site.give(site.custodians[0])["given"] == 1
             site.give(site.custodians[1])
-            site.node.eventually("it lacks the pin", lambda: recovery_of(site.node).generations.missing)
-            shown = site.run("recovery", "status").stdout
-            assert "The build pins a generation" in shown and "--skip" not in shown
+            shown = site.node.eventually("it has the secret, and lacks the pin", lambda: (
+                "The build pins a generation" in (out := site.run("recovery", "status").stdout) and out))
+            assert "--skip" not in shown
 
 
 def test_a_revoked_node_does_not_wait_for_its_tick(tmp_path: pathlib.Path) -> None:
