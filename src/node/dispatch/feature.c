@@ -2,10 +2,7 @@
 /* What features may ask of the node (feature.h). */
 #include "dispatch/feature.h"
 
-#include <inttypes.h>
-
 #include "base/clock.h"
-#include "base/log.h"
 
 void *feature_state(const struct feature_env *env, const struct feature *feature) {
     size_t idx = 0;
@@ -17,17 +14,8 @@ void *feature_state(const struct feature_env *env, const struct feature *feature
 }
 
 void node_set_readiness(struct feature_env *env, enum readiness_check check, const char *reason) {
-    if (!state_readiness_set(&env->readiness, check, reason)) {
-        return;
-    }
-    struct status why;
-    if (state_readiness_reason(&env->readiness, &why)) {
-        /* Event node.serving: The node enters service. */
-        LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, clock_mono_ms() - env->started_at_ms);
-    } else {
-        /* Event node.unavailable: The node leaves service, for this `reason`. */
-        LOG(WARN, "node.unavailable", "reason=\"%s\"", why.text);
-    }
+    state_readiness_set_and_log(&env->readiness, check, reason,
+                                clock_mono_ms() - env->started_at_ms);
 }
 
 uint64_t node_unix_ms(const struct feature_env *env) {

@@ -2,9 +2,11 @@
 /* The node's readiness checks, and the reason why it is not serving (readiness.h). */
 #include "state/readiness.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/log.h"
 
 void state_readiness_init(struct state_readiness *readiness) {
     memset(readiness->reasons, 0, sizeof(readiness->reasons));
@@ -31,10 +33,10 @@ static const char *first_reason(const struct state_readiness *readiness) {
     return "";
 }
 
-bool state_readiness_set(struct state_readiness *readiness, enum readiness_check check,
-                         const char *reason) {
+/* The caller holds the lock. */
+static bool set_check(struct state_readiness *readiness, enum readiness_check check,
+                      const char *reason) {
     char before[STATUS_TEXT_BYTES];
-    (void)pthread_mutex_lock(&readiness->mutex);
     text_copy(first_reason(readiness), before, sizeof(before));
     if (reason == NULL) {
         atomic_fetch_and(&readiness->closed, ~(1U << check));
@@ -42,9 +44,30 @@ bool state_readiness_set(struct state_readiness *readiness, enum readiness_check
         text_copy(reason, readiness->reasons[check], STATUS_TEXT_BYTES);
         atomic_fetch_or(&readiness->closed, 1U << check);
     }
-    bool changed = strcmp(before, first_reason(readiness)) != 0;
+    return strcmp(before, first_reason(readiness)) != 0;
+}
+
+bool state_readiness_set(struct state_readiness *readiness, enum readiness_check check,
+                         const char *reason) {
+    (void)pthread_mutex_lock(&readiness->mutex);
+    const bool changed = set_check(readiness, check, reason);
     (void)pthread_mutex_unlock(&readiness->mutex);
     return changed;
+}
+
+void state_readiness_set_and_log(struct state_readiness *readiness, enum readiness_check check,
+                                 const char *reason, uint64_t uptime_ms) {
+    (void)pthread_mutex_lock(&readiness->mutex);
+    const bool changed = set_check(readiness, check, reason);
+    const char *first = first_reason(readiness);
+    if (changed && first[0] == '\0') {
+        /* Event node.serving: The node enters service. */
+        LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, uptime_ms);
+    } else if (changed) {
+        /* Event node.unavailable: The node leaves service, for this `reason`. */
+        LOG(WARN, "node.unavailable", "reason=\"%s\"", first);
+    }
+    (void)pthread_mutex_unlock(&readiness->mutex);
 }
 
 bool state_readiness_reason(struct state_readiness *readiness, struct status *why) {

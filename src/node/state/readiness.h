@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/status.h"
 
@@ -43,9 +44,13 @@ void state_readiness_init(struct state_readiness *readiness);
 void state_readiness_close(struct state_readiness *readiness);
 
 /* Marks a check as failing with a reason (copied), or as passing with NULL. Returns true if that
- * changed the result of state_readiness_reason; the caller then logs it. */
+ * changed the result of state_readiness_reason. */
 bool state_readiness_set(struct state_readiness *readiness, enum readiness_check check,
                          const char *reason);
+/* Like state_readiness_set, and logs a changed result under the lock, so that the lines are in the order of the
+ * changes. uptime_ms is for the log. */
+void state_readiness_set_and_log(struct state_readiness *readiness, enum readiness_check check,
+                                 const char *reason, uint64_t uptime_ms);
 /* Returns true if all checks pass. Sets *why to OK, or to UNAVAILABLE with the reason. */
 bool state_readiness_reason(struct state_readiness *readiness, struct status *why);
 /* Returns true if that check fails. */
