@@ -303,6 +303,7 @@ def test_one_folder_holds_the_shares_of_two_lists(world, pair):
         one.approve(world.measurement(2))
     net.add_nodes(version=2, settings={"RECOVERY_CUSTODIANS": str(listed)})
     world.cluster.await_ready(2)
+    eventually("the new node has the data", lambda: "threshold" in first.check(), every_s=0.3)
     assert first.check() == ["not_ready", "old_list", "anchor_lapses", "threshold"]
     old = first.share(1).read_bytes()
     for one in first, *pair:

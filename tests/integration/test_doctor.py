@@ -28,6 +28,7 @@ from lifecycle_upgrade import enroll
 from test_cli import USAGE, run
 
 DOCTOR = "novakmsctl doctor --ignore memory-low"  # That check measures this machine.
+STOP = "0x79c287e4"  # The selector of updateInstanceStatus(uint256,uint8).
 
 
 @dataclasses.dataclass
@@ -61,6 +62,15 @@ class Operator:
 
     def batch(self) -> Any:
         return json.loads((self.site.net.dir / "batch.json").read_text())["transactions"]
+
+    def await_batch(self, *stopped: str) -> Any:
+        """Returns a batch that stops only these instances. A stop stays in the file for a moment after it
+        was sent, and would revert."""
+        def look() -> Any:
+            batch = self.batch()
+            ids = [str(int(tx["data"][10:74], 16)) for tx in batch if tx["data"].startswith(STOP)]
+            return ids == list(stopped) and batch
+        return eventually(f"a batch that stops {stopped}", look)
 
     @contextlib.contextmanager
     def follow(self, line: str, finishes: bool = True) -> Iterator[Iterator[str]]:
@@ -192,16 +202,16 @@ def test_one_command_leads_through_an_upgrade(operator: Operator) -> None:
         assert "next read of the chain" in refused.err and not (site.net.dir / "rotate.request").exists()
         operator.send(eventually("the batch", operator.batch))
         while old:
-            ids = re.findall(r"\d+", read_until(out, rf"step: stop .*\b({'|'.join(old)})\b"))
-            assert len(ids) == 1  # With approval on, a read quorum can be five of six.
-            batch = eventually("the batch", operator.batch)
-            site.kill([old.pop(number) for number in ids])
+            # With approval on, a read quorum can be five of six.
+            number, = re.findall(r"\d+", read_until(out, rf"step: stop .*\b({'|'.join(old)})\b"))
+            batch = operator.await_batch(number)
+            site.kill([old.pop(number)])
             app.lock(site)  # Needs the majority.
             operator.send(batch)
         read_until(out, "Revoke version 1")
         site.version = new
         custodians.fetch_all(site)
-        operator.send(eventually("the batch", operator.batch))
+        operator.send(operator.await_batch())
         read_until(out, "novakmsctl rotate")
     assert operator.batch() == []
     assert "REVOKED" in operator.type("novakmsctl upgrade 1", 1)

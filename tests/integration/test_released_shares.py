@@ -49,6 +49,5 @@ def test_the_shares_bring_back_both_generations(tmp_path):
         cluster.net.enroll_version(KMS_APP_ID)
         cluster.net.add_nodes(version=2)
         eventually("it waits", lambda: cluster.page(1)["approval"]["waiting_count"], every_s=0.2)
-        with cluster.connect_known(1) as conn:
-            conn.call("Put", key=b"key", value=b"value", durability=QUORUM)
+        cluster.ask(1, lambda conn: conn.call("Put", key=b"key", value=b"value", durability=QUORUM))
         user.approve(cluster.net.measurement(KMS_APP_ID, 2))

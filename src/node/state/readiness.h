@@ -29,7 +29,7 @@
 enum readiness_check { READINESS_CHECK_MAP(READINESS_CHECK_ENUM) READINESS_CHECK_COUNT };
 #undef READINESS_CHECK_ENUM
 
-/* Embedded. The lock is taken only to change a check or to read the reason. */
+/* Embedded. The lock is taken only to change a check and log the change, or to read the reason. */
 struct state_readiness {
     pthread_mutex_t mutex;
     atomic_uint closed; /* Bit n is set if check n fails. */
