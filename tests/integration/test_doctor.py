@@ -64,8 +64,8 @@ class Operator:
         return json.loads((self.site.net.dir / "batch.json").read_text())["transactions"]
 
     def await_batch(self, *stopped: str) -> Any:
-        """Returns a batch that stops only these instances. A stop stays in the file for a moment after it
-        was sent, and would revert."""
+        """Returns a batch that stops only these instances. A stop stays in the file for a moment after
+        it was sent, and would revert."""
         def look() -> Any:
             batch = self.batch()
             ids = [str(int(tx["data"][10:74], 16)) for tx in batch if tx["data"].startswith(STOP)]
