@@ -23,7 +23,7 @@ static void *fail_and_pass(void *arg) {
 static void change_in_two_threads(FILE *log) {
     enum readiness_check own = READINESS_CHECK_BOOTSTRAP;
     enum readiness_check others = READINESS_CHECK_REPLICA;
-    pthread_t thread;
+    pthread_t thread = { 0 };
     assert_int_equal(fflush(stdout), 0);
     const int saved = dup(STDOUT_FILENO);
     assert_true(saved >= 0 && dup2(fileno(log), STDOUT_FILENO) >= 0);
