@@ -98,6 +98,22 @@ def test_an_upgrade_shows_what_has_changed(custodian: Custodian) -> None:
     assert NODE in changes and "| -OLD=1" in changes and "capsule" not in changes
 
 
+def test_chain_sources_are_shown_and_a_change_needs_a_review(custodian: Custodian) -> None:
+    assert "Chain sources: none" in custodian.check(status=0)
+    documents = custodian.build / "usr/share/doc/nova-kms"
+    documents.mkdir(parents=True)
+    root = Path("/usr/share/ca-certificates/mozilla/ISRG_Root_X1.crt").read_text()
+    (documents / "chain-sources.txt").write_text("https://a.example/key\nhttps://b.example\n")
+    (documents / "chain-sources.pem").write_text(root)
+    report = custodian.check(status=3)
+    assert "source https://a.example/key\n" in report and "ISRG_Root_X1" in report
+    assert "NOT A PUBLIC ROOT" not in report and "unusual" not in report
+    pack(custodian.approved, custodian.build, b"OLD=1\n")
+    custodian.check(status=0)
+    (documents / "chain-sources.pem").write_text(root + "# ISRG Root X2 " + root.replace("MII", "MIJ"))
+    assert "CA 2   NOT A PUBLIC ROOT" in custodian.check(status=3)
+
+
 @pytest.mark.parametrize("check,change", [
     ("files", (NODE, PROGRAM, b"evil")),
     ("files", (NODE, PROGRAM | stat.S_ISUID, b"\0node")),
