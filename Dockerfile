@@ -75,6 +75,9 @@ ARG NOVA_KMS_REGISTRY=0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7
 ARG NOVA_KMS_GENERATIONS=
 # After a leak: the hash of a later generation. Nodes then accept no other branch.
 ARG NOVA_KMS_PINNED_GENERATION=
+# Three to five https:// RPC servers, separated by commas, whose majority the node believes. Their certificate
+# authorities are in src/node/config/chain-sources.pem. Without them, the node reads Helios.
+ARG NOVA_KMS_CHAIN_SOURCES=
 ARG NOVA_KMS_ODYN_URL=http://127.0.0.1:18000
 # OFF leaves out the HTTP API and the takeover from Python and Rust nodes.
 ARG NOVA_KMS_LEGACY=ON
@@ -85,6 +88,7 @@ RUN cmake -S . -B build -G Ninja -DNOVA_STATIC=ON -DNOVA_TESTS=OFF -DNOVA_KMS_PR
     -DNOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" -DNOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}" \
     -DNOVA_KMS_GENERATIONS="${NOVA_KMS_GENERATIONS}" \
     -DNOVA_KMS_PINNED_GENERATION="${NOVA_KMS_PINNED_GENERATION}" \
+    -DNOVA_KMS_CHAIN_SOURCES="${NOVA_KMS_CHAIN_SOURCES}" \
     -DNOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}" -DNOVA_KMS_LEGACY="${NOVA_KMS_LEGACY}" \
     -DNOVA_KMS_TAKEOVER="${NOVA_KMS_TAKEOVER}" \
     && tools/release/install --image build /image nova-kms

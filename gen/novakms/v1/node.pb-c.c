@@ -97,6 +97,51 @@ void   novakms__v1__get_status_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__chain_source__init
+                     (Novakms__V1__ChainSource         *message)
+{
+  static const Novakms__V1__ChainSource init_value = NOVAKMS__V1__CHAIN_SOURCE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__chain_source__get_packed_size
+                     (const Novakms__V1__ChainSource *message)
+{
+  assert(message->base.descriptor == &novakms__v1__chain_source__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__chain_source__pack
+                     (const Novakms__V1__ChainSource *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__chain_source__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__chain_source__pack_to_buffer
+                     (const Novakms__V1__ChainSource *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__chain_source__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ChainSource *
+       novakms__v1__chain_source__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ChainSource *)
+     protobuf_c_message_unpack (&novakms__v1__chain_source__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__chain_source__free_unpacked
+                     (Novakms__V1__ChainSource *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__chain_source__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__degradation__init
                      (Novakms__V1__Degradation         *message)
 {
@@ -520,7 +565,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[23] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[24] =
 {
   {
     "serving",
@@ -798,10 +843,23 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "chain_sources",
+    60,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__GetStatusResponse, n_chain_sources),
+    offsetof(Novakms__V1__GetStatusResponse, chain_sources),
+    &novakms__v1__chain_source__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   20,   /* field[20] = cause */
   5,   /* field[5] = chain_id */
+  23,   /* field[23] = chain_sources */
   14,   /* field[14] = collected_from */
   13,   /* field[13] = collecting */
   9,   /* field[9] = data_store */
@@ -824,7 +882,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[6 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
@@ -832,7 +890,8 @@ static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[6
   { 30, 18 },
   { 40, 20 },
   { 50, 21 },
-  { 0, 23 }
+  { 60, 23 },
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -842,11 +901,88 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  23,
+  24,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  6,  novakms__v1__get_status_response__number_ranges,
+  7,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__chain_source__field_descriptors[4] =
+{
+  {
+    "host",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ChainSource, host),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ChainSource, state),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "detail",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ChainSource, detail),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "head_block",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ChainSource, head_block),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__chain_source__field_indices_by_name[] = {
+  2,   /* field[2] = detail */
+  3,   /* field[3] = head_block */
+  0,   /* field[0] = host */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange novakms__v1__chain_source__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__chain_source__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ChainSource",
+  "ChainSource",
+  "Novakms__V1__ChainSource",
+  "novakms.v1",
+  sizeof(Novakms__V1__ChainSource),
+  4,
+  novakms__v1__chain_source__field_descriptors,
+  novakms__v1__chain_source__field_indices_by_name,
+  1,  novakms__v1__chain_source__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__chain_source__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__degradation__field_descriptors[4] =

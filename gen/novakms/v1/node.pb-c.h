@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Novakms__V1__GetStatusRequest Novakms__V1__GetStatusRequest;
 typedef struct Novakms__V1__GetStatusResponse Novakms__V1__GetStatusResponse;
+typedef struct Novakms__V1__ChainSource Novakms__V1__ChainSource;
 typedef struct Novakms__V1__Degradation Novakms__V1__Degradation;
 typedef struct Novakms__V1__LiveMember Novakms__V1__LiveMember;
 typedef struct Novakms__V1__StatementSigner Novakms__V1__StatementSigner;
@@ -129,17 +130,47 @@ struct  Novakms__V1__GetStatusResponse
    * For "member" and "takeover", the wallet of the node that supplied the secret, 20 bytes. Otherwise empty.
    */
   ProtobufCBinaryData secret_giver;
+  /*
+   * The build's chain sources. Empty if the node reads a light client, and in older releases.
+   */
+  size_t n_chain_sources;
+  Novakms__V1__ChainSource **chain_sources;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0,NULL }
+
+
+/*
+ * An RPC server whose responses the node counts as votes.
+ */
+struct  Novakms__V1__ChainSource
+{
+  ProtobufCMessage base;
+  char *host;
+  /*
+   * "ok", "unknown" (no result yet), "failing", "behind" or "disagrees". Later releases may add states.
+   */
+  char *state;
+  /*
+   * What is wrong, for people.
+   */
+  char *detail;
+  /*
+   * The newest block that the source last reported, or 0.
+   */
+  uint64_t head_block;
+};
+#define NOVAKMS__V1__CHAIN_SOURCE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__chain_source__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Novakms__V1__Degradation
 {
   ProtobufCMessage base;
   /*
-   * "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
+   * Such as "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
    */
   char *cause;
   char *detail;
@@ -305,6 +336,25 @@ Novakms__V1__GetStatusResponse *
                       const uint8_t       *data);
 void   novakms__v1__get_status_response__free_unpacked
                      (Novakms__V1__GetStatusResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ChainSource methods */
+void   novakms__v1__chain_source__init
+                     (Novakms__V1__ChainSource         *message);
+size_t novakms__v1__chain_source__get_packed_size
+                     (const Novakms__V1__ChainSource   *message);
+size_t novakms__v1__chain_source__pack
+                     (const Novakms__V1__ChainSource   *message,
+                      uint8_t             *out);
+size_t novakms__v1__chain_source__pack_to_buffer
+                     (const Novakms__V1__ChainSource   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ChainSource *
+       novakms__v1__chain_source__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__chain_source__free_unpacked
+                     (Novakms__V1__ChainSource *message,
                       ProtobufCAllocator *allocator);
 /* Novakms__V1__Degradation methods */
 void   novakms__v1__degradation__init
@@ -485,6 +535,9 @@ typedef void (*Novakms__V1__GetStatusRequest_Closure)
 typedef void (*Novakms__V1__GetStatusResponse_Closure)
                  (const Novakms__V1__GetStatusResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__ChainSource_Closure)
+                 (const Novakms__V1__ChainSource *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__Degradation_Closure)
                  (const Novakms__V1__Degradation *message,
                   void *closure_data);
@@ -559,6 +612,7 @@ void novakms__v1__node_service__get_attestation(ProtobufCService *service,
 
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__chain_source__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__degradation__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__live_member__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__statement_signer__descriptor;

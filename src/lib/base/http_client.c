@@ -41,6 +41,7 @@ struct transfer {
     struct curl_slist *proxy_headers;
     uint64_t started_at_ms;
     struct offer offer;
+    bool uses_ca_file;
     bool has_retried_first_hop;
     bool has_retried_tunnel;
     bool has_connected; /* The request may have been sent. */
@@ -116,13 +117,23 @@ static RC add_header(struct curl_slist **list, const char *line) {
     return OK;
 }
 
+static RC set_authorities(const struct transfer *t, struct span pem) {
+    if (pem.len == 0) {
+        return t->uses_ca_file ? set_pointer(t, CURLOPT_CAINFO, ca_file) : OK;
+    }
+    struct curl_blob blob = { .len = pem.len, .flags = CURL_BLOB_NOCOPY };
+    memcpy(&blob.data, &pem.ptr, sizeof(blob.data)); /* libcurl only reads it, but omits const. */
+    TRY(set_pointer(t, CURLOPT_CAINFO_BLOB, &blob));
+    /* libcurl would add the system's certificates. */
+    TRY(set_pointer(t, CURLOPT_CAINFO, NULL));
+    return set_pointer(t, CURLOPT_CAPATH, NULL);
+}
+
 static RC set_connection(const struct transfer *t, const struct http_client_cfg *cfg) {
     TRY(set_pointer(t, CURLOPT_PROTOCOLS_STR, cfg->protocols));
     TRY(set_number(t, CURLOPT_SSL_VERIFYPEER, cfg->accepts_any_certificate ? 0 : 1));
     TRY(set_number(t, CURLOPT_SSL_VERIFYHOST, cfg->accepts_any_certificate ? 0 : 2));
-    if (ca_file[0] != '\0') {
-        TRY(set_pointer(t, CURLOPT_CAINFO, ca_file));
-    }
+    TRY(set_authorities(t, cfg->ca_pem));
     TRY(set_number(t, CURLOPT_FOLLOWLOCATION, 0));
     TRY(set_number(t, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1));
     TRY(set_number(t, CURLOPT_NOSIGNAL, 1)); /* Signals are not safe with threads. */
@@ -219,6 +230,7 @@ static bool retry(const struct http_client *client, struct transfer *t, CURLcode
 static RC start(const struct http_client *client, struct transfer *t) {
     t->started_at_ms = clock_mono_ms();
     t->offer = client->offer;
+    t->uses_ca_file = ca_file[0] != '\0' && client->cfg.ca_pem.len == 0;
     t->easy = curl_easy_init();
     ENSURE(t->easy != NULL, NOMEM);
     TRY(set_connection(t, &client->cfg));
@@ -249,7 +261,7 @@ static void finish(const struct transfer *t, CURLcode code) {
     response->status = (unsigned)status;
     response->is_sent = sent_bytes > 0;
     response->summary = curl_easy_strerror(code);
-    const bool lacks_ca_file = code == CURLE_SSL_CACERT_BADFILE && ca_file[0] != '\0';
+    const bool lacks_ca_file = code == CURLE_SSL_CACERT_BADFILE && t->uses_ca_file;
     if (lacks_ca_file) {
         response->summary = "no CA certificates; set SSL_CERT_FILE to a PEM file";
     }

@@ -21,6 +21,7 @@ struct http_client_cfg {
     const char *protocols; /* The allowed schemes, such as "http,https". Borrowed until close. */
     uint32_t connect_timeout_ms;
     bool accepts_any_certificate; /* Only for messages that are encrypted and signed themselves. */
+    struct span ca_pem; /* If not empty, the only CA certificates to trust. Borrowed until close. */
     const atomic_bool *stop; /* Once true, requests fail within 200 ms. Borrowed; may be NULL. */
 };
 

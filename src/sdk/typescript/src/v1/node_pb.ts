@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCLuBAoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwiSwoLRGVncmFkYXRpb24SDQoFY2F1c2UYASABKAkSDgoGZGV0YWlsGAIgASgJEg0KBWZhaWxzGAMgASgJEg4KBmFjdGlvbhgEIAEoCSIsCgpMaXZlTWVtYmVyEg4KBndhbGxldBgBIAEoDBIOCgZhZ2VfbXMYAiABKAQiNgoPU3RhdGVtZW50U2lnbmVyEhIKCmdlbmVyYXRpb24YASABKA0SDwoHYWRkcmVzcxgCIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlIiYKFUdldEF0dGVzdGF0aW9uUmVxdWVzdBINCgVub25jZRgBIAEoDCIqChZHZXRBdHRlc3RhdGlvblJlc3BvbnNlEhAKCGRvY3VtZW50GAEgASgMMokCCgtOb2RlU2VydmljZRJNCglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlIgOQAgESTQoJTGlzdE5vZGVzEhwubm92YWttcy52MS5MaXN0Tm9kZXNSZXF1ZXN0Gh0ubm92YWttcy52MS5MaXN0Tm9kZXNSZXNwb25zZSIDkAIBElwKDkdldEF0dGVzdGF0aW9uEiEubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlcXVlc3QaIi5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVzcG9uc2UiA5ACAWIGcHJvdG8z");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKeBQoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwSLgoNY2hhaW5fc291cmNlcxg8IAMoCzIXLm5vdmFrbXMudjEuQ2hhaW5Tb3VyY2UiTgoLQ2hhaW5Tb3VyY2USDAoEaG9zdBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZkZXRhaWwYAyABKAkSEgoKaGVhZF9ibG9jaxgEIAEoBCJLCgtEZWdyYWRhdGlvbhINCgVjYXVzZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSDQoFZmFpbHMYAyABKAkSDgoGYWN0aW9uGAQgASgJIiwKCkxpdmVNZW1iZXISDgoGd2FsbGV0GAEgASgMEg4KBmFnZV9tcxgCIAEoBCI2Cg9TdGF0ZW1lbnRTaWduZXISEgoKZ2VuZXJhdGlvbhgBIAEoDRIPCgdhZGRyZXNzGAIgASgMImIKD0RhdGFTdG9yZVN0YXR1cxISCgpuYW1lc3BhY2VzGAEgASgEEhIKCnRvdGFsX2tleXMYAiABKAQSEwoLdG90YWxfYnl0ZXMYAyABKAQSEgoKdG9tYnN0b25lcxgEIAEoBCISChBMaXN0Tm9kZXNSZXF1ZXN0Il0KBE5vZGUSDgoGd2FsbGV0GAEgASgMEhMKC2luc3RhbmNlX2lkGAIgASgEEhIKCnZlcnNpb25faWQYAyABKAQSCwoDdXJsGAQgASgJEg8KB2lzX3NlbGYYBSABKAgiNAoRTGlzdE5vZGVzUmVzcG9uc2USHwoFbm9kZXMYASADKAsyEC5ub3Zha21zLnYxLk5vZGUiJgoVR2V0QXR0ZXN0YXRpb25SZXF1ZXN0Eg0KBW5vbmNlGAEgASgMIioKFkdldEF0dGVzdGF0aW9uUmVzcG9uc2USEAoIZG9jdW1lbnQYASABKAwyiQIKC05vZGVTZXJ2aWNlEk0KCUdldFN0YXR1cxIcLm5vdmFrbXMudjEuR2V0U3RhdHVzUmVxdWVzdBodLm5vdmFrbXMudjEuR2V0U3RhdHVzUmVzcG9uc2UiA5ACARJNCglMaXN0Tm9kZXMSHC5ub3Zha21zLnYxLkxpc3ROb2Rlc1JlcXVlc3QaHS5ub3Zha21zLnYxLkxpc3ROb2Rlc1Jlc3BvbnNlIgOQAgESXAoOR2V0QXR0ZXN0YXRpb24SIS5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVxdWVzdBoiLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXNwb25zZSIDkAIBYgZwcm90bzM");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -184,6 +184,13 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
    * @generated from field: bytes secret_giver = 51;
    */
   secretGiver: Uint8Array;
+
+  /**
+   * The build's chain sources. Empty if the node reads a light client, and in older releases.
+   *
+   * @generated from field: repeated novakms.v1.ChainSource chain_sources = 60;
+   */
+  chainSources: ChainSource[];
 };
 
 /**
@@ -194,11 +201,51 @@ export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE_
   messageDesc(file_novakms_v1_node, 1);
 
 /**
+ * An RPC server whose responses the node counts as votes.
+ *
+ * @generated from message novakms.v1.ChainSource
+ */
+export type ChainSource = Message<"novakms.v1.ChainSource"> & {
+  /**
+   * @generated from field: string host = 1;
+   */
+  host: string;
+
+  /**
+   * "ok", "unknown" (no result yet), "failing", "behind" or "disagrees". Later releases may add states.
+   *
+   * @generated from field: string state = 2;
+   */
+  state: string;
+
+  /**
+   * What is wrong, for people.
+   *
+   * @generated from field: string detail = 3;
+   */
+  detail: string;
+
+  /**
+   * The newest block that the source last reported, or 0.
+   *
+   * @generated from field: uint64 head_block = 4;
+   */
+  headBlock: bigint;
+};
+
+/**
+ * Describes the message novakms.v1.ChainSource.
+ * Use `create(ChainSourceSchema)` to create a new message.
+ */
+export const ChainSourceSchema: GenMessage<ChainSource> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 2);
+
+/**
  * @generated from message novakms.v1.Degradation
  */
 export type Degradation = Message<"novakms.v1.Degradation"> & {
   /**
-   * "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
+   * Such as "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
    *
    * @generated from field: string cause = 1;
    */
@@ -229,7 +276,7 @@ export type Degradation = Message<"novakms.v1.Degradation"> & {
  * Use `create(DegradationSchema)` to create a new message.
  */
 export const DegradationSchema: GenMessage<Degradation> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 2);
+  messageDesc(file_novakms_v1_node, 3);
 
 /**
  * @generated from message novakms.v1.LiveMember
@@ -253,7 +300,7 @@ export type LiveMember = Message<"novakms.v1.LiveMember"> & {
  * Use `create(LiveMemberSchema)` to create a new message.
  */
 export const LiveMemberSchema: GenMessage<LiveMember> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 3);
+  messageDesc(file_novakms_v1_node, 4);
 
 /**
  * @generated from message novakms.v1.StatementSigner
@@ -277,7 +324,7 @@ export type StatementSigner = Message<"novakms.v1.StatementSigner"> & {
  * Use `create(StatementSignerSchema)` to create a new message.
  */
 export const StatementSignerSchema: GenMessage<StatementSigner> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 4);
+  messageDesc(file_novakms_v1_node, 5);
 
 /**
  * @generated from message novakms.v1.DataStoreStatus
@@ -313,7 +360,7 @@ export type DataStoreStatus = Message<"novakms.v1.DataStoreStatus"> & {
  * Use `create(DataStoreStatusSchema)` to create a new message.
  */
 export const DataStoreStatusSchema: GenMessage<DataStoreStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 5);
+  messageDesc(file_novakms_v1_node, 6);
 
 /**
  * @generated from message novakms.v1.ListNodesRequest
@@ -326,7 +373,7 @@ export type ListNodesRequest = Message<"novakms.v1.ListNodesRequest"> & {
  * Use `create(ListNodesRequestSchema)` to create a new message.
  */
 export const ListNodesRequestSchema: GenMessage<ListNodesRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 6);
+  messageDesc(file_novakms_v1_node, 7);
 
 /**
  * @generated from message novakms.v1.Node
@@ -365,7 +412,7 @@ export type Node = Message<"novakms.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 7);
+  messageDesc(file_novakms_v1_node, 8);
 
 /**
  * @generated from message novakms.v1.ListNodesResponse
@@ -382,7 +429,7 @@ export type ListNodesResponse = Message<"novakms.v1.ListNodesResponse"> & {
  * Use `create(ListNodesResponseSchema)` to create a new message.
  */
 export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 8);
+  messageDesc(file_novakms_v1_node, 9);
 
 /**
  * @generated from message novakms.v1.GetAttestationRequest
@@ -402,7 +449,7 @@ export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> 
  * Use `create(GetAttestationRequestSchema)` to create a new message.
  */
 export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 9);
+  messageDesc(file_novakms_v1_node, 10);
 
 /**
  * @generated from message novakms.v1.GetAttestationResponse
@@ -421,7 +468,7 @@ export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"
  * Use `create(GetAttestationResponseSchema)` to create a new message.
  */
 export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 10);
+  messageDesc(file_novakms_v1_node, 11);
 
 /**
  * @generated from service novakms.v1.NodeService
