@@ -265,11 +265,13 @@ class Chain:
             self.sequencer.join()
             self.sequencer = None
 
-    def thaw(self):
+    def thaw(self, catch_up_speed=0):
+        """With a speed above 1, the chain first makes up for the halt, as an OP-stack chain does."""
         self.freeze()
         self.is_frozen = threading.Event()
-        self.sequencer = threading.Thread(target=devnet_sequencer.produce, daemon=True,
-                                          args=(self.url, devnet_sequencer.BLOCK_MS, self.is_frozen))
+        self.sequencer = threading.Thread(
+            target=devnet_sequencer.produce, daemon=True,
+            args=(self.url, devnet_sequencer.BLOCK_MS, self.is_frozen, catch_up_speed))
         self.sequencer.start()
 
     def mine(self, count=1):

@@ -191,9 +191,9 @@ class Devnet:
             "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID),
                       *devnet_sequencer.ANVIL_OPTIONS], "Listening on ")
 
-    def start_blocks(self) -> None:
-        self.start_process("sequencer", [sys.executable, devnet_sequencer.__file__,
-                                         self.state["rpc_url"], str(self.state["block_ms"])])
+    def start_blocks(self, catch_up_speed: float = 0) -> None:
+        self.start_process("sequencer", [sys.executable, devnet_sequencer.__file__, self.state["rpc_url"],
+                                         str(self.state["block_ms"]), str(catch_up_speed)])
 
     def stop_blocks(self) -> None:
         """Transactions stay pending until start_blocks."""
