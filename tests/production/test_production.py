@@ -85,6 +85,12 @@ def test_it_believes_no_chain_but_its_own_light_client(url):
     assert err.splitlines()[1].startswith("HELIOS_RPC_URL=%s: not allowed; " % shown)
 
 
+@pytest.mark.parametrize("separator", [",", " ", ";"])
+def test_a_list_cannot_add_a_server_to_the_light_client(separator):
+    code, _, err = run("--check-config", HELIOS_RPC_URL="http://127.0.0.1:18545/" + separator + "https://rpc.invalid")
+    assert code == 2 and "HELIOS_RPC_URL=" in err and "not allowed" in err
+
+
 @pytest.mark.parametrize("limit_bytes", [0, 65536, 8 << 20])
 def test_without_locked_memory_it_does_not_start(limit_bytes):
     assert run(prefix=without_locking(limit_bytes)) == (1, "", CANNOT_LOCK)

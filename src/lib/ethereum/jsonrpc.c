@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The JSON-RPC transport: sends a batch over HTTP, retries transient failures with backoff, and
- * turns failures into error messages. */
+/* The JSON-RPC transport: sends a batch over HTTP, retries transient failures with backoff, moves
+ * a failed read to the next server, and turns failures into error messages. */
 #define _GNU_SOURCE
 #include "ethereum/jsonrpc.h"
 
@@ -13,8 +13,8 @@
 #include "base/default.h"
 #include "base/http_client.h"
 #include "base/text.h"
-#include "base/url.h"
 #include "crypto/random.h"
+#include "ethereum/rpc_urls.h"
 
 #define WHERE_BYTES 64
 #define BACKOFF_MS_MAX 10000u
@@ -23,17 +23,41 @@ _Static_assert(WHERE_BYTES + sizeof(((struct jsonrpc_error *)NULL)->message) + 2
                    STATUS_TEXT_BYTES,
                "an error message holds the name of the server, its text and our own text");
 
-struct jsonrpc {
-    struct jsonrpc_cfg cfg;
-    struct http_client *http;
+struct server {
     char *url;
     char where[WHERE_BYTES];
     bool is_loopback;
+};
+
+struct jsonrpc {
+    struct jsonrpc_cfg cfg;
+    struct http_client *http;
+    struct server *servers;
+    size_t server_count;
+    size_t server_idx;
+    bool is_quick;         /* Requests get JSONRPC_QUICK_MS. */
+    uint64_t chosen_at_ms; /* When the two fields above were set. */
     uint64_t next_id;
 };
 
+static const struct server *current(const struct jsonrpc *rpc) {
+    return &rpc->servers[rpc->server_idx];
+}
+
 const char *jsonrpc_where(const struct jsonrpc *rpc) {
-    return rpc->where;
+    return current(rpc)->where;
+}
+
+size_t jsonrpc_server_count(const struct jsonrpc *rpc) {
+    return rpc->server_count;
+}
+
+size_t jsonrpc_server_idx(const struct jsonrpc *rpc) {
+    return rpc->server_idx;
+}
+
+uint32_t jsonrpc_timeout_ms(const struct jsonrpc *rpc) {
+    return rpc->is_quick ? JSONRPC_QUICK_MS : rpc->cfg.timeout_ms;
 }
 
 /* ---- One request ---- */
@@ -67,11 +91,11 @@ static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
                    struct http_client_response *response, struct status *why) {
     static const char *const headers[] = { "Accept: application/json", NULL };
     const struct http_client_request request = {
-        .url = rpc->url,
+        .url = current(rpc)->url,
         .headers = headers,
         .body = span_str(text),
         /* A proxy from the environment could serve another chain at the light client's address. */
-        .proxy = rpc->is_loopback ? "" : NULL,
+        .proxy = current(rpc)->is_loopback ? "" : NULL,
         .timeout_ms = timeout_ms,
         .body_bytes_max = rpc->cfg.answer_bytes_max,
     };
@@ -94,11 +118,15 @@ static bool is_stopped(const struct jsonrpc *rpc) {
     return rpc->cfg.stop != NULL && atomic_load(rpc->cfg.stop);
 }
 
-static void sleep_ms(uint64_t span_ms) {
+bool jsonrpc_pause(const struct jsonrpc *rpc, uint64_t span_ms) {
+    if (is_stopped(rpc)) {
+        return false;
+    }
     struct timespec left = { .tv_sec = (time_t)(span_ms / 1000),
                              .tv_nsec = (long)(span_ms % 1000) * 1000000 };
     while (clock_nanosleep(CLOCK_MONOTONIC, 0, &left, &left) == EINTR) {
     }
+    return true;
 }
 
 /* Returns the delay before a retry (attempt is at least 1): between half and all of the current
@@ -129,16 +157,16 @@ static RC exchange_again(struct jsonrpc *rpc, const char *request,
     for (uint32_t attempt = 0; attempt < rpc->cfg.attempt_count_max; attempt++) {
         uint64_t wait_ms = attempt == 0 ? 0 : backoff_ms(rpc, attempt);
         uint64_t now_ms = clock_mono_ms();
-        if (attempt > 0 && (is_stopped(rpc) || now_ms + wait_ms >= deadline_ms)) {
+        if (attempt > 0 && (now_ms + wait_ms >= deadline_ms || !jsonrpc_pause(rpc, wait_ms))) {
             return rc;
         }
-        sleep_ms(wait_ms);
         now_ms = clock_mono_ms();
         uint64_t left_ms = now_ms < deadline_ms ? deadline_ms - now_ms : 1;
         uint32_t timeout_ms =
-            left_ms < rpc->cfg.timeout_ms ? (uint32_t)left_ms : rpc->cfg.timeout_ms;
+            left_ms < jsonrpc_timeout_ms(rpc) ? (uint32_t)left_ms : jsonrpc_timeout_ms(rpc);
         rc = exchange(rpc, request, timeout_ms, response, why);
-        if (!may_pass(rc)) {
+        /* With a list, a server that drops connection attempts gets no second try either. */
+        if (!may_pass(rc) || (rpc->is_quick && response->rc.err == E_TIMEOUT)) {
             return rc;
         }
     }
@@ -158,6 +186,7 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
     batch->custom_errors = rpc->cfg.custom_errors;
     if (rc.err == E_OK) {
         rc = exchange_again(rpc, request, &response, why);
+        batch->is_refused = rc.err == E_MALFORMED; /* An HTTP status such as 403. */
     }
     if (rc.err == E_OK) {
         rc = jsonrpc_batch_answer(batch, (struct span){ response.body, response.body_len },
@@ -168,7 +197,70 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
         return OK;
     }
     status_complete(why, rc);
-    status_lead(why, "chain RPC %s: ", rpc->where);
+    status_lead(why, "chain RPC %s: ", jsonrpc_where(rpc));
+    return rc;
+}
+
+/* ---- The list of servers ---- */
+
+static void choose(struct jsonrpc *rpc, size_t server_idx, bool is_quick) {
+    rpc->server_idx = server_idx;
+    rpc->is_quick = is_quick && rpc->server_count > 1 && rpc->cfg.timeout_ms > JSONRPC_QUICK_MS;
+    rpc->chosen_at_ms = clock_mono_ms();
+}
+
+static void choose_preferred(struct jsonrpc *rpc) {
+    const struct jsonrpc_observer *observer = rpc->cfg.observer;
+    size_t idx = 0;
+    while (observer != NULL && idx < rpc->server_count &&
+           observer->has_failed_cb(rpc->servers[idx].url)) {
+        idx++;
+    }
+    choose(rpc, idx < rpc->server_count ? idx : 0, true);
+}
+
+static bool is_final(const struct jsonrpc *rpc, struct rc rc) {
+    return rc.err == E_OK || rc.err == E_DENIED || rc.err == E_NOMEM || is_stopped(rpc);
+}
+
+/* Passes the current server's failure to the observer, or else adds it to *earlier. */
+static void report(const struct jsonrpc *rpc, const struct status *why, struct status *earlier) {
+    if (rpc->cfg.observer != NULL) {
+        rpc->cfg.observer->failed_cb(current(rpc)->url, why);
+        return;
+    }
+    const struct status before = *earlier;
+    status_set(earlier, why->code, "%s%s; ", before.text, why->text);
+}
+
+RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct status *why) {
+    if (clock_mono_ms() - rpc->chosen_at_ms >= JSONRPC_CHOICE_MS) {
+        choose_preferred(rpc);
+    }
+    const size_t count = rpc->server_count;
+    const size_t first_idx = rpc->server_idx;
+    bool is_slow[RPC_URLS_COUNT_MAX] = { false };
+    struct status earlier = { 0 };
+    struct rc rc = OK;
+    for (size_t turn = 0; turn < 2 * count; turn++) {
+        const size_t idx = (first_idx + turn) % count;
+        if (turn >= count && !is_slow[idx]) {
+            continue;
+        }
+        if (turn > 0) {
+            report(rpc, why, &earlier);
+            choose(rpc, idx, turn < count);
+        }
+        *why = (struct status){ 0 };
+        rc = read(ctx, rpc, why);
+        if (is_final(rpc, rc)) {
+            return rc;
+        }
+        status_complete(why, rc);
+        is_slow[idx] = rc.err == E_TIMEOUT && rpc->is_quick;
+    }
+    choose_preferred(rpc);
+    status_lead(why, "%s", earlier.text);
     return rc;
 }
 
@@ -182,13 +274,29 @@ static bool cfg_is_allowed(const struct jsonrpc_cfg *cfg) {
            in_range(cfg->answer_bytes_max, JSONRPC_ANSWER_BYTES_MAX);
 }
 
-static RC check_url(struct jsonrpc *rpc) {
-    struct url_parts url;
+static RC init_server(struct server *server, struct span url, struct status *why) {
+    struct url_parts parts;
     char host[WHERE_BYTES - 8];
-    TRY(url_parse(rpc->url, &url));
-    rpc->is_loopback = url.is_loopback;
-    (void)text_escape(span_str(url.host), host, sizeof(host));
-    (void)snprintf(rpc->where, sizeof(rpc->where), "%s:%u", host, (unsigned)url.port);
+    TRY(rpc_urls_parse(url, &parts, why));
+    server->is_loopback = parts.is_loopback;
+    (void)text_escape(span_str(parts.host), host, sizeof(host));
+    (void)snprintf(server->where, sizeof(server->where), "%s:%u", host, (unsigned)parts.port);
+    server->url = strndup((const char *)url.ptr, url.len);
+    ENSURE(server->url != NULL, NOMEM);
+    return OK;
+}
+
+static RC init_servers(struct jsonrpc *rpc, struct span list, struct status *why) {
+    struct span url = SPAN_EMPTY;
+    size_t count = 0;
+    TRY(rpc_urls_check(list, &count, why));
+    rpc->servers = calloc(count, sizeof(*rpc->servers));
+    ENSURE(rpc->servers != NULL, NOMEM);
+    rpc->server_count = count;
+    for (size_t i = 0; i < count && rpc_urls_next(&list, &url); i++) {
+        TRY(init_server(&rpc->servers[i], url, why));
+    }
+    choose_preferred(rpc);
     return OK;
 }
 
@@ -201,14 +309,7 @@ static RC init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct statu
     rpc->cfg = *cfg;
     rpc->cfg.url = NULL;
     rpc->next_id = 1;
-    const struct span url = text_setting(cfg->url);
-    rpc->url = strndup((const char *)url.ptr, url.len);
-    ENSURE(rpc->url != NULL, NOMEM);
-    struct rc rc = check_url(rpc);
-    if (rc.err == E_MALFORMED) {
-        return FAIL(why, BAD_CONFIG, "the URL must be http://host:port or https://host:port");
-    }
-    TRY(rc);
+    TRY(init_servers(rpc, text_setting(cfg->url), why));
     const struct http_client_cfg http = { .protocols = "http,https",
                                           .connect_timeout_ms = cfg->connect_timeout_ms,
                                           .stop = cfg->stop };
@@ -235,7 +336,10 @@ void jsonrpc_close(struct jsonrpc **rpc) {
         return;
     }
     http_client_close(&self->http);
-    free(self->url);
+    for (size_t i = 0; i < self->server_count; i++) {
+        free(self->servers[i].url);
+    }
+    free(self->servers);
     free(self);
     *rpc = NULL;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A blocking JSON-RPC 2.0 client over HTTP, with one owner thread and one persistent connection.
+/* A blocking JSON-RPC 2.0 client over HTTP, with one owner thread and persistent connections.
+ * It has a list of servers, of which one is current; jsonrpc_run moves on when that server fails.
  * The server is untrusted: sizes and times are bounded, responses are validated, redirects are
  * not followed, and only http and https are allowed. libcurl takes proxies from the environment,
  * but a loopback server is never reached through a proxy. */
@@ -11,10 +12,18 @@
 
 struct jsonrpc; /* Opaque. */
 
+/* Lets a program report failed servers, and spare its later clients from trying them first. The
+ * functions run on the client's thread. */
+struct jsonrpc_observer {
+    /* A read has failed at url, and moves to another server. */
+    void (*failed_cb)(const char *url, const struct status *why);
+    bool (*has_failed_cb)(const char *url);
+};
+
 /* Of the numbers, only backoff_ms may be zero. */
 struct jsonrpc_cfg {
-    /* http or https. Copied. Messages show only its host and port, because RPC URLs often
-     * contain API keys. */
+    /* One or more servers (rpc_urls.h), in order of preference. Copied. Messages show only hosts
+     * and ports, because RPC URLs often contain API keys. */
     const char *url;
     uint32_t connect_timeout_ms;
     uint32_t timeout_ms;        /* For one attempt, from connecting to the last byte. */
@@ -26,9 +35,14 @@ struct jsonrpc_cfg {
     uint32_t answer_bytes_max; /* The size limit of a response body. */
     /* Once true, requests fail within about a second. Borrowed; may be NULL. */
     const atomic_bool *stop;
-    const char *const *custom_errors; /* For abi_revert_text. Borrowed; may be NULL. */
+    const char *const *custom_errors;        /* For abi_revert_text. Borrowed; may be NULL. */
+    const struct jsonrpc_observer *observer; /* Borrowed; may be NULL. */
 };
 
+/* How long a request may take before the other servers of a list are tried. */
+#define JSONRPC_QUICK_MS 3000u
+/* How long the outcome of a search for a working server stands. */
+#define JSONRPC_CHOICE_MS 300000u
 #define JSONRPC_MS_MAX 3600000u
 #define JSONRPC_ATTEMPT_COUNT_MAX 16u
 #define JSONRPC_ANSWER_BYTES_MAX (64u * 1024 * 1024)
@@ -39,11 +53,29 @@ RC jsonrpc_init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct stat
 /* Closes the connection, frees *rpc and sets it to NULL. Accepts a closed client. */
 void jsonrpc_close(struct jsonrpc **rpc);
 
-/* Sends the batch and parses the response with jsonrpc_batch_answer. Retries after a failed
+/* Sends the batch to the current server and parses the response. Retries after a failed
  * connection, a truncated response, and HTTP status 429 or 5xx, but not after a response timed
  * out. OK means that every call has a result or an error. *why names the server. TIMEOUT,
  * UNAVAILABLE (also if it was stopped, or connecting timed out), IO, MALFORMED, TOO_BIG, NOMEM. */
 RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why);
 
-/* Returns the server's host and port, such as "127.0.0.1:8545". Valid until jsonrpc_close. */
+/* A whole read: any number of jsonrpc_send, and the checks of their results, including the chain id.
+ * It must be safe to repeat. */
+typedef struct rc (*jsonrpc_read_fn)(void *ctx, struct jsonrpc *rpc, struct status *why);
+/* Calls read for one server after another, starting with the current server, until it returns OK,
+ * DENIED (the chain's verdict) or NOMEM. Requests first get JSONRPC_QUICK_MS, so that a server that
+ * hangs costs little. If all servers fail, those that timed out are tried again with the full timeout.
+ * The server that worked stays current for JSONRPC_CHOICE_MS. Returns the last error; *why also has
+ * the earlier errors, unless an observer received them. */
+RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct status *why);
+
+/* Sleeps. Returns false, without sleeping, if the client was stopped. */
+bool jsonrpc_pause(const struct jsonrpc *rpc, uint64_t span_ms);
+
+size_t jsonrpc_server_count(const struct jsonrpc *rpc);
+/* Returns the current server's position in the list. */
+size_t jsonrpc_server_idx(const struct jsonrpc *rpc);
+/* Returns the time that a request may take now. */
+uint32_t jsonrpc_timeout_ms(const struct jsonrpc *rpc);
+/* Returns the current server's host and port, such as "127.0.0.1:8545". Valid until jsonrpc_close. */
 const char *jsonrpc_where(const struct jsonrpc *rpc);

@@ -42,8 +42,19 @@ static json_t *call_json(const struct jsonrpc_call *call) {
                      call->method, "params", call->params);
 }
 
+static void discard_answer(struct jsonrpc_batch *batch) {
+    for (size_t i = 0; i < batch->count; i++) {
+        batch->calls[i].result = NULL;
+        batch->calls[i].error = NULL;
+    }
+    json_decref(batch->answer);
+    batch->answer = NULL;
+}
+
 RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **text) {
     *text = NULL;
+    discard_answer(batch);
+    batch->is_refused = false;
     ENSURE(batch->count > 0, INVALID);
     AUTO(json_decrefp) json_t *list = json_array();
     ENSURE(list != NULL, NOMEM);
@@ -149,6 +160,7 @@ static RC take_answer(struct jsonrpc_batch *batch, const json_t *answer, struct 
     if (is_version_2(answer) && is_refusal(answer)) {
         char error[ERROR_SHOWN_BYTES];
         format_error(json_object_get(answer, "error"), error, sizeof(error));
+        batch->is_refused = true;
         return FAIL(why, UNAVAILABLE, "refused the request with %s", error);
     }
     if (batch->count > 1) {
@@ -183,12 +195,7 @@ RC jsonrpc_batch_answer(struct jsonrpc_batch *batch, struct span text, size_t by
     TRY(parse(text, bytes_max, &batch->answer, why));
     struct rc rc = take_answer(batch, batch->answer, why);
     if (rc.err != E_OK) {
-        for (size_t i = 0; i < batch->count; i++) {
-            batch->calls[i].result = NULL;
-            batch->calls[i].error = NULL;
-        }
-        json_decref(batch->answer);
-        batch->answer = NULL;
+        discard_answer(batch);
     }
     return rc;
 }

@@ -21,10 +21,11 @@ struct jsonrpc_call {
     const json_t *error;
 };
 
-/* Embed it in its owner. A zeroed batch is empty and closed. A batch is sent only once. */
+/* Embed it in its owner. A zeroed batch is empty and closed. */
 struct jsonrpc_batch {
     struct jsonrpc_call calls[JSONRPC_CALL_COUNT_MAX];
     size_t count;
+    bool is_refused;                  /* The server rejected the batch as a whole. */
     json_t *answer;                   /* Owned. */
     const char *const *custom_errors; /* Set by jsonrpc_send, from its configuration. */
 };
@@ -38,7 +39,8 @@ void jsonrpc_batch_close(struct jsonrpc_batch *batch);
 RC jsonrpc_batch_add(struct jsonrpc_batch *batch, const char *method, json_t *params);
 
 /* Numbers the calls from first_id and serializes the request: an object for one call, an array
- * for several. The caller frees *text. INVALID for an empty batch, NOMEM. */
+ * for several. Discards an earlier response. The caller frees *text.
+ * INVALID for an empty batch, NOMEM. */
 RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **text);
 
 /* Parses the response. It must have exactly one item for each call, in any order, with the

@@ -4,6 +4,7 @@
 #include "registry/chain.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/default.h"
@@ -29,14 +30,6 @@ RC chain_refuse(const struct chain *chain, struct rc rc, enum abi_function funct
 }
 
 /* ---- Calls ---- */
-
-RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
-    struct rc rc = jsonrpc_send(chain->rpc, batch, why);
-    if (rc.err != E_OK) {
-        chain->has_head = false;
-    }
-    return rc;
-}
 
 /* Returns result idx. A revert is the request's fault and not the server's, so it becomes
  * MALFORMED. */
@@ -70,21 +63,31 @@ static RC check_chain_id(struct chain *chain, const json_t *result, struct statu
     return OK;
 }
 
-enum { CALL_CHAIN_ID, CALL_SYNCING, CALL_BLOCK };
+enum { CALL_CHAIN_ID, CALL_BLOCK, CALL_SYNCING };
 
-/* A syncing light client reports how far it is behind in its error for the newest block. */
+/* Without a block, Helios reports the Unix time as its lag: "out of sync: 1798584156 seconds behind". */
+static bool says_no_block(const struct jsonrpc_error *error) {
+    static const char lead[] = "out of sync: ";
+    const char *at = strstr(error->message, lead);
+    return at != NULL && strspn(at + strlen(lead), "0123456789") >= 10;
+}
+
+/* A syncing light client reports how far it is behind in its error for the newest block. A server
+ * need not have eth_syncing, because the head's age is checked anyway. */
 static RC check_syncing(struct chain *chain, const struct jsonrpc_batch *batch,
                         struct status *why) {
-    const json_t *result = NULL;
+    const json_t *result = batch->calls[CALL_SYNCING].result;
     struct jsonrpc_error error;
-    TRY(result_of(chain, batch, CALL_SYNCING, &result, why));
-    if (json_is_false(result)) {
+    const bool has_more = jsonrpc_batch_error(batch, CALL_BLOCK, &error);
+    if (has_more && says_no_block(&error)) {
+        return chain_blame(chain, FAIL(why, UNAVAILABLE, "the light client has no block yet"), why);
+    }
+    if (result == NULL || json_is_false(result)) {
         return OK;
     }
     if (!json_is_object(result)) {
         return refuse_head(chain, "eth_syncing must return false or an object", why);
     }
-    bool has_more = jsonrpc_batch_error(batch, CALL_BLOCK, &error);
     struct rc rc = FAIL(why, UNAVAILABLE, "it is still syncing%s%s", has_more ? ": " : "",
                         has_more ? error.message : "");
     return chain_blame(chain, rc, why);
@@ -124,7 +127,7 @@ static RC judge_head(struct chain *chain, const struct jsonrpc_batch *batch, str
     TRY(check_syncing(chain, batch, why));
     TRY(result_of(chain, batch, CALL_BLOCK, &block, why));
     TRY(take_block(chain, block, &head, &chain->base_fee_wei, why));
-    struct rc rc = head_take(&chain->anchor, &head, at, &chain->as_of_mono_ms, why);
+    struct rc rc = chain_date_head(chain, &head, at, why);
     if (rc.err != E_OK) {
         return chain_blame(chain, rc, why);
     }
@@ -132,15 +135,24 @@ static RC judge_head(struct chain *chain, const struct jsonrpc_batch *batch, str
     return OK;
 }
 
-static RC read_head(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
+static RC ask_head(struct chain *chain, bool asks_syncing, struct jsonrpc_batch *batch,
+                   struct status *why) {
+    jsonrpc_batch_close(batch);
     TRY(jsonrpc_batch_add(batch, "eth_chainId", json_array()));
-    TRY(jsonrpc_batch_add(batch, "eth_syncing", json_array()));
     TRY(jsonrpc_batch_add(batch, "eth_getBlockByNumber", json_pack("[s, b]", "latest", 0)));
+    TRY(asks_syncing ? jsonrpc_batch_add(batch, "eth_syncing", json_array()) : OK);
+    return chain_send(chain, batch, why);
+}
+
+static RC read_head(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
     struct head_instant at = { .asked_mono_ms = chain->cfg.mono_ms() };
-    TRY(jsonrpc_send(chain->rpc, batch, why));
+    const struct rc rc = ask_head(chain, true, batch, why);
+    /* A gateway may reject a whole batch because of one method that it does not allow. */
+    TRY(batch->is_refused ? ask_head(chain, false, batch, why) : rc);
     at.answered_mono_ms = chain->cfg.mono_ms();
     at.answered_unix_ms = chain->cfg.unix_ms();
     chain->head_read_ms = at.asked_mono_ms;
+    chain->state_due_at_ms = 0;
     return judge_head(chain, batch, at, why);
 }
 
@@ -222,25 +234,37 @@ static RC confirm_registration(struct chain *chain, uint64_t unix_s, bool *is_co
     return OK;
 }
 
-RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
-                       bool *is_confirmed, struct status *why) {
-    struct registry_question question = { .wallet = *wallet, .facts = *facts, .is_whole = true };
-    struct registry_question *const questions[] = { &question };
-    const struct registry_reading reading = { .questions = questions, .question_count = 1 };
-    *facts = (struct auth_facts){ 0 };
-    *is_confirmed = false;
-    *why = (struct status){ 0 };
+struct instance_query {
+    struct registry_question question;
+    bool is_confirmed;
+};
+
+static RC read_instance(struct chain *chain, void *arg, struct status *why) {
+    struct instance_query *query = arg;
+    struct registry_question *const question = &query->question;
+    const struct registry_reading reading = { .questions = &question, .question_count = 1 };
     TRY(chain_refresh_head(chain, true, why));
     TRY(chain_read(chain, &reading, why));
-    if (question.rc.err != E_OK) {
-        *why = question.why;
-        return question.rc;
+    if (question->rc.err != E_OK) {
+        *why = question->why;
+        return question->rc;
     }
-    if (question.facts.found) {
-        TRY(confirm_registration(chain, question.facts.instance.registered_unix_s, is_confirmed,
-                                 why));
+    if (question->facts.found) {
+        TRY(confirm_registration(chain, question->facts.instance.registered_unix_s,
+                                 &query->is_confirmed, why));
     }
-    *facts = question.facts;
+    return OK;
+}
+
+RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
+                       bool *is_confirmed, struct status *why) {
+    struct instance_query query = { .question = {
+                                        .wallet = *wallet, .facts = *facts, .is_whole = true } };
+    *facts = (struct auth_facts){ 0 };
+    *is_confirmed = false;
+    TRY(chain_run(chain, read_instance, &query, why));
+    *facts = query.question.facts;
+    *is_confirmed = query.is_confirmed;
     return OK;
 }
 
@@ -317,10 +341,10 @@ static RC confirm_hash(struct chain *chain, const uint8_t *latest, struct status
     return chain->has_confirmed && err_class(rc.err) == ERR_RETRY ? OK : rc;
 }
 
-RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, struct status *why) {
+static RC read_secret_hash(struct chain *chain, void *arg, struct status *why) {
+    struct chain_secret_hash *out = arg;
     struct chain_secret_hash hash = { 0 };
     *out = hash;
-    *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, true, why));
     TRY(read_hash(chain, chain->head.number, hash.latest, why));
     TRY(confirm_hash(chain, hash.latest, why));
@@ -330,6 +354,10 @@ RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, st
     hash.as_of_mono_ms = chain->as_of_mono_ms;
     *out = hash;
     return OK;
+}
+
+RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, struct status *why) {
+    return chain_run(chain, read_secret_hash, out, why);
 }
 
 static RC read_address(struct chain *chain, enum abi_function function, struct wallet *out,
@@ -347,24 +375,32 @@ static RC read_address(struct chain *chain, enum abi_function function, struct w
     return OK;
 }
 
-RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why) {
+static RC read_owner(struct chain *chain, void *arg, struct status *why) {
+    struct wallet *out = arg;
     *out = (struct wallet){ 0 };
-    *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, false, why));
     return read_address(chain, ABI_OWNER, out, why);
 }
 
-RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why) {
+RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why) {
+    return chain_run(chain, read_owner, out, why);
+}
+
+static RC read_cluster(struct chain *chain, void *arg, struct status *why) {
+    struct chain_cluster *out = arg;
     const struct abi_word own_id = abi_word_of_number(chain->cfg.kms_app_id);
     struct abi_word id;
     *out = (struct chain_cluster){ 0 };
-    *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, true, why));
     TRY(read_word(chain, ABI_KMS_APP_ID, chain->head.number, &id, why));
     out->is_same_app = span_equal((struct span){ id.bytes, sizeof(id.bytes) },
                                   (struct span){ own_id.bytes, sizeof(own_id.bytes) });
     TRY(read_address(chain, ABI_NOVA_APP_REGISTRY, &out->app_registry, why));
     return read_hash(chain, chain->head.number, out->secret_hash, why);
+}
+
+RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why) {
+    return chain_run(chain, read_cluster, out, why);
 }
 
 uint32_t chain_take_rest_ms(struct chain *chain) {
@@ -385,6 +421,7 @@ static void set_defaults(struct registry_chain_cfg *cfg) {
     DEFAULT(cfg->head_stall_ms, CHAIN_HEAD_STALL_MS);
     DEFAULT(cfg->head_skew_ms, CHAIN_HEAD_SKEW_MS);
     DEFAULT(cfg->head_reuse_ms, CHAIN_HEAD_REUSE_MS);
+    DEFAULT(cfg->state_wait_ms, CHAIN_STATE_WAIT_MS);
     if (cfg->confirmation_count == 0) {
         cfg->confirmation_count = CHAIN_CONFIRMATION_COUNT;
         cfg->confirmation_s = CHAIN_CONFIRMATION_S;
@@ -403,6 +440,7 @@ static RC init_rpc(struct chain *chain, const char *url, struct status *why) {
                                      .backoff_ms = chain->cfg.backoff_ms,
                                      .answer_bytes_max = chain->cfg.answer_bytes_max,
                                      .stop = chain->cfg.stop,
+                                     .observer = chain->cfg.observer,
                                      .custom_errors = abi_contract_errors };
     return jsonrpc_init(&chain->rpc, &cfg, why);
 }
@@ -421,9 +459,14 @@ RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct s
     chain->cfg = *cfg;
     chain->cfg.rpc_url = NULL;
     set_defaults(&chain->cfg);
-    chain->anchor.cfg =
-        (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
     TRY(init_rpc(chain, cfg->rpc_url, why));
+    const size_t count = jsonrpc_server_count(chain->rpc);
+    chain->anchors = calloc(count, sizeof(*chain->anchors));
+    ENSURE(chain->anchors != NULL, NOMEM);
+    for (size_t i = 0; i < count; i++) {
+        chain->anchors[i].cfg =
+            (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
+    }
     *out = chain;
     chain = NULL;
     return OK;
@@ -433,6 +476,7 @@ void chain_close(struct chain **chain) {
     if (*chain != NULL) {
         jsonrpc_close(&(*chain)->rpc);
         chain_members_close(*chain);
+        free((*chain)->anchors);
         free(*chain);
         *chain = NULL;
     }
@@ -444,12 +488,42 @@ static struct chain_registry *self_of(struct registry *registry) {
     return (struct chain_registry *)(void *)registry;
 }
 
+struct reading_query {
+    const struct registry_reading *reading;
+    bool has_results; /* The last server responded, if only with errors for some parts. */
+};
+
+/* Fails if any part has failed, because another server may do better. */
+static RC read_all_parts(struct chain *chain, void *arg, struct status *why) {
+    struct reading_query *query = arg;
+    const struct registry_reading *reading = query->reading;
+    query->has_results = false;
+    TRY(chain_read(chain, reading, why));
+    query->has_results = true;
+    if (reading->listing != NULL && reading->listing->rc.err != E_OK) {
+        *why = reading->listing->why;
+        return reading->listing->rc;
+    }
+    for (size_t i = 0; i < reading->question_count; i++) {
+        if (reading->questions[i]->rc.err != E_OK) {
+            *why = reading->questions[i]->why;
+            return reading->questions[i]->rc;
+        }
+    }
+    return OK;
+}
+
 static RC ops_read(struct registry *registry, const struct registry_reading *reading,
                    struct status *why) {
     struct chain *chain = self_of(registry)->chain;
-    struct rc rc = chain_read(chain, reading, why);
+    struct reading_query query = { .reading = reading };
+    const struct rc rc = chain_run(chain, read_all_parts, &query, why);
     registry->rest_ms = chain_take_rest_ms(chain);
-    return rc;
+    if (!query.has_results) {
+        return rc;
+    }
+    *why = (struct status){ 0 };
+    return OK;
 }
 
 static RC ops_check_signature(struct registry *registry, const struct registry_signed *what,
@@ -457,8 +531,15 @@ static RC ops_check_signature(struct registry *registry, const struct registry_s
     return chain_check_signature(self_of(registry)->chain, what, why);
 }
 
-static RC read_app(struct chain *chain, uint64_t app_id, struct registry_app *out,
-                   struct status *why) {
+struct app_query {
+    uint64_t app_id;
+    struct registry_app *out;
+};
+
+static RC read_app(struct chain *chain, void *arg, struct status *why) {
+    const struct app_query *query = arg;
+    const uint64_t app_id = query->app_id;
+    struct registry_app *out = query->out;
     const struct chain_want want = chain_want_app(app_id);
     struct abi_app app;
     struct span data = SPAN_EMPTY;
@@ -481,7 +562,8 @@ static RC read_app(struct chain *chain, uint64_t app_id, struct registry_app *ou
 
 static RC ops_read_app(struct registry *registry, uint64_t app_id, struct registry_app *out,
                        struct status *why) {
-    return read_app(self_of(registry)->chain, app_id, out, why);
+    struct app_query query = { app_id, out };
+    return chain_run(self_of(registry)->chain, read_app, &query, why);
 }
 
 static void ops_close(struct registry *registry) {
@@ -489,28 +571,31 @@ static void ops_close(struct registry *registry) {
     free(self_of(registry));
 }
 
-RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
-                              uint8_t out[static CHAIN_MEASUREMENT_BYTES], struct status *why) {
-    ASSERT(registry->ops->read == ops_read);
-    struct chain *chain = self_of(registry)->chain;
-    const struct chain_want want = { ABI_GET_VERSION,
-                                     { abi_word_of_number(registry->kms_app_id),
-                                       abi_word_of_number(version_id) },
-                                     1 };
+struct version_query {
+    uint64_t version_id;
     struct abi_version version;
+};
+
+static RC read_version(struct chain *chain, void *arg, struct status *why) {
+    struct version_query *query = arg;
+    const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, query->version_id);
     struct span data = SPAN_EMPTY;
-    *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
     TRY(chain_read_one(chain, &reads, &want, &data, why));
-    struct rc rc = abi_decode_version(data, &version, why);
-    if (rc.err == E_OK && version.id != version_id) {
+    struct rc rc = abi_decode_version(data, &query->version, why);
+    if (rc.err == E_OK && query->version.id != query->version_id) {
         rc = FAIL(why, MALFORMED, "the version has a different id");
     }
-    if (rc.err != E_OK) {
-        return chain_refuse(chain, rc, want.function, why);
-    }
-    memcpy(out, version.code_measurement.bytes, CHAIN_MEASUREMENT_BYTES);
+    return rc.err == E_OK ? OK : chain_refuse(chain, rc, want.function, why);
+}
+
+RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
+                              uint8_t out[static CHAIN_MEASUREMENT_BYTES], struct status *why) {
+    ASSERT(registry->ops->read == ops_read);
+    struct version_query query = { .version_id = version_id };
+    TRY(chain_run(self_of(registry)->chain, read_version, &query, why));
+    memcpy(out, query.version.code_measurement.bytes, CHAIN_MEASUREMENT_BYTES);
     return OK;
 }
 

@@ -8,6 +8,9 @@
  * that block (ethereum/head.h). A head is reused for head_reuse_ms, and keeps aging meanwhile.
  * Where the chain has Multicall3, many reads share one eth_call (chain_reads.c).
  *
+ * If rpc_url lists several servers, a read that fails starts again at the next server, with that
+ * server's head (jsonrpc_run). Each listed server is trusted alone.
+ *
  * Nodes run on Base, where a light client sees no finality but the sequencer's signature. A change
  * is "confirmed" once the head is confirmation_count blocks and confirmation_s seconds past it.
  * That protects against a rolled-back head, but not against the sequencer. Nothing here assumes a
@@ -25,14 +28,16 @@
 #include "registry/registry.h"
 
 #define CHAIN_RPC_CONNECT_TIMEOUT_MS 2000
-#define CHAIN_RPC_TIMEOUT_MS 10000 /* The same as the platform's own Helios client. */
-#define CHAIN_RPC_RETRY_MS 2000    /* Additional time for retries. */
+#define CHAIN_RPC_TIMEOUT_MS \
+    30000                       /* A light client makes up to 40 sequential requests for a call. */
+#define CHAIN_RPC_RETRY_MS 2000 /* Additional time for retries. */
 #define CHAIN_RPC_ATTEMPT_COUNT 3
 #define CHAIN_RPC_BACKOFF_MS 200
 #define CHAIN_RPC_ANSWER_BYTES (4u * 1024 * 1024)
 #define CHAIN_HEAD_STALL_MS 30000
 #define CHAIN_HEAD_SKEW_MS 5000
 #define CHAIN_HEAD_REUSE_MS 1000
+#define CHAIN_STATE_WAIT_MS 7000
 #define CHAIN_REORG_MS 128000
 #define CHAIN_CONFIRMATION_COUNT 3
 #define CHAIN_CONFIRMATION_S 6
@@ -51,10 +56,11 @@
 #define CHAIN_BUSY_MS_MAX 5000u
 
 struct chain; /* Opaque. */
+struct jsonrpc_observer;
 
 /* Limits that are 0 default to the constants above, and NULL clocks to those of base/clock.h. */
 struct registry_chain_cfg {
-    const char *rpc_url; /* Copied. */
+    const char *rpc_url; /* A list (ethereum/rpc_urls.h). Copied. */
     uint64_t chain_id;   /* Not 0. */
     struct wallet nova_app_registry;
     struct wallet kms_registry;
@@ -70,12 +76,18 @@ struct registry_chain_cfg {
     uint32_t head_stall_ms; /* HEAD_STALL_SECONDS. */
     uint32_t head_skew_ms;
     uint32_t head_reuse_ms;
+    uint32_t state_wait_ms; /* How long calls are repeated if a server lacks its head's state. */
     uint32_t confirmation_count; /* HASH_CONFIRMATIONS. */
     uint32_t confirmation_s;     /* CONFIRMATION_SECONDS. Has its default only if the count is 0. */
     uint32_t refresh_ms;         /* As in struct registry. */
     const atomic_bool *stop;     /* As in struct jsonrpc_cfg. */
     uint64_t (*mono_ms)(void);   /* Tests replace the clocks. */
     uint64_t (*unix_ms)(void);
+    const struct jsonrpc_observer *observer; /* As in struct jsonrpc_cfg. */
+    /* If set, and no server has a fresh head, the newest of their heads is accepted and reported
+     * here. Results are then dated as if they were fresh, and may hide a revocation. Only for
+     * readers that entrust nothing to the nodes that they find. */
+    void (*accept_old_head_cb)(uint64_t block, uint64_t age_s);
 };
 
 /* Creates a registry that the caller closes with registry_close; *out is NULL on error. Does not

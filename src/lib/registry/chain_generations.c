@@ -89,8 +89,8 @@ static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, u
     return abi_decode_number(data, count, why);
 }
 
-RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why) {
-    *why = (struct status){ 0 };
+static RC read_generations(struct chain *chain, void *arg, struct status *why) {
+    struct chain_generations *seen = arg;
     TRY(chain_refresh_head(chain, true, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
     TRY(read_latest(chain, &reads, seen, why));
@@ -117,6 +117,10 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
     }
     *why = (struct status){ 0 };
     return OK;
+}
+
+RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why) {
+    return chain_run(chain, read_generations, seen, why);
 }
 
 /* ---- Versions ---- */
@@ -163,9 +167,9 @@ static RC read_some_versions(struct chain *chain, uint64_t after_id, uint64_t la
     return chain_reads_make(chain, reads, why);
 }
 
-RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why) {
+static RC read_versions(struct chain *chain, void *arg, struct status *why) {
+    struct chain_versions *versions = arg;
     uint64_t latest_id = 0;
-    *why = (struct status){ 0 };
     versions->count = 0;
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
@@ -177,4 +181,8 @@ RC chain_read_versions(struct chain *chain, struct chain_versions *versions, str
         }
     }
     return OK;
+}
+
+RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why) {
+    return chain_run(chain, read_versions, versions, why);
 }

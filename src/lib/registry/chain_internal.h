@@ -27,12 +27,21 @@ struct chain_member {
 struct chain {
     struct registry_chain_cfg cfg; /* With defaults applied. rpc_url is NULL. */
     struct jsonrpc *rpc;
-    struct head_anchor anchor;
     bool has_head;
     struct head head;
     uint64_t base_fee_wei; /* Of head; 0 when the chain has none. */
     uint64_t as_of_mono_ms;
     uint64_t head_read_ms; /* Monotonic. */
+
+    /* chain_servers.c */
+    size_t server_idx; /* The server that head came from. */
+    /* One for each server, so that one server's wrong head cannot disqualify another's. */
+    struct head_anchor *anchors;
+    uint64_t sent_at_ms;      /* When the last batch was last sent. */
+    uint64_t state_due_at_ms; /* The end of the wait for head's state, by the real clock; or 0. */
+    uint64_t newest_unix_s;   /* The latest timestamp of any server's head. */
+    bool has_refused_old;     /* This read has refused the head with that timestamp as too old. */
+    uint64_t old_until_ms;    /* Until then, that head is accepted. */
 
     /* For chain_reads.c: what was learned about the server, and the time that it spent on reads. */
     uint64_t single_until_ms; /* Until then, assume that there is no Multicall3. */
@@ -60,8 +69,6 @@ struct chain {
 
 /* Sets chain->head to the newest block. Unless is_new, reuses a head younger than head_reuse_ms. */
 RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why);
-/* Sends a batch. After a failure the next read starts with a new head. */
-RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why);
 
 /* Returns true if chain->head confirms the block (chain.h). Ignores the block's hash. */
 bool chain_is_confirmed(const struct chain *chain, const struct head *block);
@@ -75,6 +82,19 @@ RC chain_blame(const struct chain *chain, struct rc rc, struct status *why);
  * rc is TOO_BIG, otherwise MALFORMED. */
 RC chain_refuse(const struct chain *chain, struct rc rc, enum abi_function function,
                 struct status *why);
+
+/* ---- Servers (chain_servers.c) ---- */
+
+/* Sends a batch; every request of a chain passes through here. Repeats it for state_wait_ms while the
+ * server lacks a block that it has announced. After a failure the next read starts with a new head. */
+RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why);
+/* Checks the current server's head, and sets chain->as_of_mono_ms. Has the errors of head_take. */
+RC chain_date_head(struct chain *chain, const struct head *head, struct head_instant at,
+                   struct status *why);
+/* A whole read at one server. It starts with chain_refresh_head, and is safe to repeat. */
+typedef struct rc (*chain_read_fn)(struct chain *chain, void *arg, struct status *why);
+/* Runs read at the first server where it succeeds. Calls must not be nested. */
+RC chain_run(struct chain *chain, chain_read_fn read, void *arg, struct status *why);
 
 /* ---- Many calls at one block (chain_reads.c) ---- */
 

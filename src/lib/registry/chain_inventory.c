@@ -85,7 +85,8 @@ static RC read_versions(struct chain *chain, struct chain_inventory *out, struct
     return OK;
 }
 
-RC chain_read_inventory(struct chain *chain, struct chain_inventory *out, struct status *why) {
+static RC read_inventory(struct chain *chain, void *arg, struct status *why) {
+    struct chain_inventory *out = arg;
     memset(out, 0, sizeof(*out));
     TRY(chain_refresh_head(chain, true, why));
     /* First for a plain message if there is no such app, and then at the block of the instances. */
@@ -100,4 +101,8 @@ RC chain_read_inventory(struct chain *chain, struct chain_inventory *out, struct
         }
     }
     return read_versions(chain, out, why);
+}
+
+RC chain_read_inventory(struct chain *chain, struct chain_inventory *out, struct status *why) {
+    return chain_run(chain, read_inventory, out, why);
 }

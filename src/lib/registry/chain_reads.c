@@ -397,14 +397,15 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
  * this thread for one timeout only. */
 static RC send_calls(struct chain *chain, struct jsonrpc_batch *batch, struct load load,
                      struct status *why) {
-    uint64_t start_ms = chain->cfg.mono_ms();
     struct rc rc = chain_send(chain, batch, why);
-    uint64_t took_ms = chain->cfg.mono_ms() - start_ms;
+    uint64_t took_ms = chain->cfg.mono_ms() - chain->sent_at_ms;
     if (rc.err == E_TIMEOUT) {
-        shrink(chain, &load);
-        rc =
-            FAIL(why, TIMEOUT, "eth_call timed out after %u ms: the server or its upstream is slow",
-                 chain->cfg.timeout_ms);
+        const uint32_t timeout_ms = jsonrpc_timeout_ms(chain->rpc);
+        if (timeout_ms == chain->cfg.timeout_ms) { /* A quick try says little about the size. */
+            shrink(chain, &load);
+        }
+        rc = FAIL(why, TIMEOUT,
+                  "eth_call timed out after %u ms: the server or its upstream is slow", timeout_ms);
         return chain_blame(chain, rc, why);
     }
     TRY(rc);

@@ -34,8 +34,8 @@ static RC encode(const struct registry_signed *what, struct writer *out) {
     return write_span(out, (struct span){ zeros, padding_len });
 }
 
-RC chain_check_signature(struct chain *chain, const struct registry_signed *what,
-                         struct status *why) {
+static RC check_signature(struct chain *chain, void *arg, struct status *why) {
+    const struct registry_signed *what = *(const struct registry_signed **)arg;
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     uint8_t bytes[CALL_BYTES];
     struct writer data = { bytes, 0, sizeof(bytes) };
@@ -61,4 +61,9 @@ RC chain_check_signature(struct chain *chain, const struct registry_signed *what
     ENSURE(span_equal((struct span){ got, sizeof(got) }, (struct span){ valid, sizeof(valid) }),
            DENIED);
     return OK;
+}
+
+RC chain_check_signature(struct chain *chain, const struct registry_signed *what,
+                         struct status *why) {
+    return chain_run(chain, check_signature, &what, why);
 }

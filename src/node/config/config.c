@@ -59,7 +59,7 @@ static const struct config_row common_rows[] = {
     { "HELIOS_RPC_URL", CONFIG_URL, FIELD(helios_rpc_url), "http://127.0.0.1:18545", 0, 0,
       "The JSON-RPC URL of Helios, the enclave's Ethereum light client. A production build accepts "
       "only loopback." },
-    NUMBER("HELIOS_RPC_TIMEOUT_MS", helios_rpc_timeout_ms, "10000", 100, 60000,
+    NUMBER("HELIOS_RPC_TIMEOUT_MS", helios_rpc_timeout_ms, "30000", 100, 60000,
            "How long one request to the light client may take. Raise it if the light client's "
            "upstream server is slow."),
     { "https_proxy", CONFIG_PROXY, FIELD(proxy), "", 0, 0,

@@ -11,6 +11,7 @@
 #include "attestation/attestation.h"
 #include "base/url.h"
 #include "config/config.h"
+#include "ethereum/rpc_urls.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
 #define TEXT_OF(value) #value
@@ -80,6 +81,12 @@ RC config_read_custodians(struct node_config *config, struct status *why) {
 /* The node trusts this server's view of the chain, so the server must be inside the enclave. */
 bool config_build_allows_rpc(const char *url) {
     struct url_parts parts;
+    struct status why = { 0 };
+    size_t count = 0;
+    /* A list could pass for one URL with a long path, and name any server after the first. */
+    if (rpc_urls_check(span_str(url), &count, &why).err != E_OK || count != 1) {
+        return false;
+    }
     /* In "127.0.0.1:80@host" the address is a user name. The parser knows that; refuse it anyway. */
     return url_parse(url, &parts).err == E_OK && parts.is_loopback && strchr(url, '@') == NULL;
 }

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Splits and checks a list of JSON-RPC servers (rpc_urls.h). */
+#include "ethereum/rpc_urls.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+
+#define URL_RULE "the URL must be http://host:port or https://host:port"
+
+bool rpc_urls_next(struct span *list, struct span *url) {
+    if (!text_next(list, url)) {
+        return false;
+    }
+    struct span rest = *list;
+    struct span more = SPAN_EMPTY;
+    while (text_next(&rest, &more) && text_find(more, ":/").len == 0) {
+        url->len = (size_t)(more.ptr - url->ptr) + more.len;
+        *list = rest;
+    }
+    return true;
+}
+
+RC rpc_urls_parse(struct span url, struct url_parts *out, struct status *why) {
+    const struct span colon = text_find(url, ":");
+    if (colon.len > 0 && text_find((struct span){ colon.ptr + 1, colon.len - 1 }, "://").len > 0) {
+        return FAIL(why, BAD_CONFIG,
+                    "a URL contains a second \"://\": separate servers with commas, or write "
+                    "%%3A// if it belongs to the URL");
+    }
+    char *text = strndup((const char *)url.ptr, url.len);
+    ENSURE(text != NULL, NOMEM);
+    const struct rc rc = url_parse(text, out);
+    free(text);
+    return rc.err == E_MALFORMED ? FAIL(why, BAD_CONFIG, URL_RULE) : rc;
+}
+
+RC rpc_urls_check(struct span list, size_t *count, struct status *why) {
+    struct span url = SPAN_EMPTY;
+    for (*count = 0; rpc_urls_next(&list, &url); ++*count) {
+        struct url_parts parts;
+        if (*count == RPC_URLS_COUNT_MAX) {
+            return FAIL(why, BAD_CONFIG, "at most %u servers may be listed", RPC_URLS_COUNT_MAX);
+        }
+        const struct rc rc = rpc_urls_parse(url, &parts, why);
+        if (rc.err == E_BAD_CONFIG && *count > 0) {
+            status_lead(why, "server %zu of the list: ", *count + 1);
+        }
+        TRY(rc);
+    }
+    return *count > 0 ? OK : FAIL(why, BAD_CONFIG, URL_RULE);
+}
