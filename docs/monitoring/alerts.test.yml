@@ -1569,6 +1569,28 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsChainStale",instance="a"}', value: 1 }
 
+  - name: odyn_fails_for_good_or_for_a_moment
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x30"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x30"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x30"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="a",cause="odyn_unreachable"}'
+        values: "0x6 1x24"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="b",cause="odyn_unreachable"}'
+        values: "0x15 1x3 0x10"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsOdynUnreachable",instance="a"}', value: 1 }
+
   - name: failing_signatures_among_many_derivations
     interval: 10s
     input_series:

@@ -322,6 +322,15 @@ groups:
           summary: "The TLS credential of {{ $labels.instance }} is not renewed"
           description: "Renewal is due at half of the lifetime. When the credential expires, the node leaves service."
           runbook: docs/operators/runbooks/node-out-of-service.md
+      - alert: NovaKmsOdynUnreachable
+        expr: nova_kms_degraded{cause="odyn_unreachable"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Odyn on {{ $labels.instance }} does not respond"
+          description: "The node cannot pass on the master secret, and leaves service within a day. Take a backup, and replace it."
+          runbook: docs/operators/runbooks/odyn-unreachable.md
       # It fires at once, because only about two minutes are left for a proven backup.
       - alert: NovaKmsChainStale
         expr: nova_kms_degraded{cause="chain_stale"} == 1

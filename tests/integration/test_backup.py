@@ -19,7 +19,7 @@ import aws_port
 import harness
 from agent_process import Agent
 from chain import SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, calldata
-from harness import NOT_FOUND, UNAVAILABLE, CallError, Node, Wallet, fails, program
+from harness import NOT_FOUND, UNAVAILABLE, Node, Wallet, fails, program
 from test_recovery import Custodian, join, recovery_of
 from test_restore import backup_pb
 
@@ -67,20 +67,6 @@ class FrayedWire(threading.Thread):
 
 def port_of(node: LiveNode) -> int:
     return int(find(r"tls\.renew done .*port=(\d+)", node.output()))
-
-
-def await_data(cluster: Cluster, node: LiveNode) -> None:
-    """GetRecovery reports the end of a hold a moment before the node serves data."""
-    def serves() -> bool:
-        try:
-            kms.call("Get", key=b"never written")
-        except CallError as error:
-            assert error.code in (NOT_FOUND, UNAVAILABLE), error
-            return bool(error.code == NOT_FOUND)
-        raise AssertionError("the key has a value")
-    node.eventually("the hold ends", lambda: not recovery_of(node).is_data_held)
-    with node.connect_known(cluster.caller) as kms:
-        node.eventually("it serves data", serves)
 
 
 def ctl(node: LiveNode, *words: object, port: int = 0) -> Done:
@@ -248,7 +234,8 @@ def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custo
     done = ctl(first, "restore", backup, "--signature", signature, "--yes")
     assert done.returncode == DONE and done.stdout == "402 records restored\n", done.stderr
     for node in (first, second):
-        await_data(cluster, node)
+        if node is second:
+            node.eventually("it has copied the data", lambda: not recovery_of(second).is_data_held)
         with node.connect_known(cluster.caller) as kms:
             assert {key: kms.call("Get", key=key).value for key in list(VALUES)[1:]} == {
                 key: value for key, value in VALUES.items() if key != b"key-0"}

@@ -246,7 +246,7 @@ def test_the_newest_shares_and_the_backup_bring_everything_back(site: Site) -> N
     done = test_backup.ctl(site.node, *words, "--signature", signature, "--yes")
     assert done.returncode == 0 and "forged" not in done.stderr, done.stderr
     for node in site.cluster.nodes[1:]:
-        test_backup.await_data(site.cluster, node)
+        node.eventually("it has copied the data", lambda n=node: not recovery_of(n).is_data_held)
         assert [c.has_fetched for c in recovery_of(node).custodians] == [True, True]
         with node.connect_known(site.cluster.caller) as kms:
             assert kms.call("Get", key=b"key").value == VALUE

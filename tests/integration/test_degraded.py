@@ -93,10 +93,9 @@ def test_one_of_two_is_degraded_until_the_other_is_stopped_on_chain(pair: Cluste
     dead, = (n["instance_id"] for n in json.loads(ctl(first, "nodes", "--json"))["nodes"]
              if not n["is_self"])
     second.kill()
-    first.eventually("it is degraded", lambda: any(
-        d["cause"] == "majority_lost" for d in status(first)["degraded"]))
-    # A page is not a snapshot: the one that first shows the loss may have read `cluster` before it.
-    assert not status(first)["cluster"]["conditional_writes"]["available"]
+    shown = first.eventually("it is degraded", lambda: (page := status(first)) and any(
+        d["cause"] == "majority_lost" for d in page["degraded"]) and page)
+    assert not shown["cluster"]["conditional_writes"]["available"]
     lost, = await_causes(first, "majority_lost")
     assert "Signing, decryption, derivations and plain reads work" in lost["fails"]
     third = start(pair)

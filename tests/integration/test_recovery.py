@@ -460,10 +460,10 @@ def test_only_the_owner_can_resume(chain: Chain, cluster: Cluster, keys: list[by
         with fails(FAILED_PRECONDITION, "is not awaiting a restore"):
             resume(signed)
     for other in living(cluster):
-        other.eventually("it serves data", lambda n=other: "replication.hold data=served" in n.output())
-        assert not recovery_of(other).is_data_held
+        other.eventually("it has copied the data", lambda n=other: not recovery_of(n).is_data_held)
         with other.connect_known(cluster.caller) as kms, fails(NOT_FOUND):
             kms.call("Get", key=b"wallet")
+        other.await_log("(replication.hold data=served)")
 
 
 def test_nothing_secret_is_in_a_log(cluster: Cluster, custodians: list[Custodian],

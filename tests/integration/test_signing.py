@@ -292,8 +292,6 @@ def test_a_safe_permits_restores_and_resumes(site: Site) -> None:
     site.ctl("backup", "newer", *site.owners)
     site.lose_and_recover()
     site.collect("restore", "older", "newer", "--yes")
-    eventually("it serves data", every_s=0.2, condition=lambda: site.ctl(
-        "get", "greeting", *app, code=None).returncode != 5)  # 5: unavailable.
     assert site.ctl("get", "greeting", *app).stdout == "hello"
 
     site.lose_and_recover()

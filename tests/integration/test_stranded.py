@@ -15,7 +15,7 @@ import pytest
 import harness
 from chain import B32, ETHER, KMS_APP, SAMPLE_APP, Chain, Cluster, Helios, LiveNode, Odyn, calldata
 from harness import FAILED_PRECONDITION, NOT_FOUND, Wallet, fails
-from test_backup import WALLET_KEY, Done, Multisig, await_data
+from test_backup import WALLET_KEY, Done, Multisig
 from test_recovery import Custodian, ask, ctl, recovery_of
 from test_restore import send_restore, split
 
@@ -162,7 +162,6 @@ def test_a_full_restore_merges_several_files(site: Site) -> None:
     assert "lacks the earlier files" in harness.eventually("it decides", send_last_file, every_s=0.3)
     assert recovery_of(site.node).held_data.records == 0
     assert "first.unproven: 2 records restored" in site.restore(files, signatures).stdout
-    await_data(site.cluster, site.node)
     with site.node.connect_known(site.cluster.caller) as kms:
         assert [kms.call("Get", key=key).value for key in (b"changed", WALLET_KEY)] == [b"new"] * 2
         with fails(NOT_FOUND):
@@ -196,7 +195,6 @@ def test_files_of_two_histories_are_not_merged(site: Site) -> None:
     shown = site.run("recovery", "status").stdout
     assert "unfinished, with 1 of them merged" in shown and "resume" not in shown
     site.restore(files, signatures)
-    await_data(site.cluster, site.node)
     with site.node.connect_known(site.cluster.caller) as kms:
         assert kms.call("Get", key=b"changed").value == b"last"
 

@@ -66,10 +66,18 @@ __attribute__((noinline)) static void publish_liveness(struct node *node, bool i
     registry_service_note_alive(node->env.registry, &node->env.wallet);
 }
 
+__attribute__((noinline)) static void read_degraded(struct node *node, struct state_degraded *out) {
+    struct state_snapshot now;
+    const uint64_t now_ms = clock_mono_ms();
+    state_status_read(node->env.status, now_ms, &now);
+    (void)state_status_read_store(&node->env.shared, NULL, &now);
+    state_degraded_read(&now, node->env.status, now_ms, out);
+}
+
 void node_watch_condition(struct node *node) {
     struct state_degraded state;
     publish_chain_view(node);
-    state_degraded_read(&node->env.shared, node->env.status, clock_mono_ms(), &state);
+    read_degraded(node, &state);
     publish_liveness(node, state.at[DEGRADED_CHAIN_STALE].applies);
     for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state.at[i].applies != ((node->degraded_mask >> i & 1U) != 0)) {

@@ -45,7 +45,6 @@ struct node {
     struct replica *replica; /* Guarded by kv's lock. */
     atomic_bool is_stopping; /* For long polls. */
     struct state_durability_stats durability_stats;
-    atomic_bool is_data_held;
     uint32_t registry_refresh_ms;
     atomic_uint_least64_t facts_at_ms; /* The older of the driver's two reads. Any thread. */
     unsigned degraded_mask;            /* As logged; bit n is enum degraded_cause n. */

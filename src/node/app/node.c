@@ -107,7 +107,6 @@ static RC make_parts(struct node *node, struct registry **source) {
         .replica = node->replica,
         .consensus = node->consensus,
         .is_stopping = &node->is_stopping,
-        .is_data_held = &node->is_data_held,
         .readiness = &node->env.readiness,
         .keys = node->keys,
         .clock = &node->clock,

@@ -87,7 +87,7 @@ void cluster_stop_serving(struct cluster *c) {
 }
 
 /* While a restore is awaited, any node with the secret derives keys, regardless of the other
- * members. Readiness is reported before data is served. */
+ * members. */
 static void tell_node(struct cluster *c) {
     struct status why;
     uint8_t hold[REPLICA_HOLD_BYTES];
@@ -107,7 +107,8 @@ static void tell_node(struct cluster *c) {
     }
     log_snapshot(c, is_complete);
     tell_reason(c, is_ready, &why);
-    if (shared->is_data_held != NULL && atomic_exchange(shared->is_data_held, is_held) != is_held) {
+    if (c->has_logged_hold != is_held) {
+        c->has_logged_hold = is_held;
         /* Event replication.hold: The node starts or stops awaiting a restore. */
         LOG(WARN, "replication.hold", "data=%s", is_held ? "held" : "served");
     }

@@ -80,6 +80,7 @@ struct cluster {
     struct arena out; /* For the request being built. */
     bool is_ready;    /* As last reported through reason_cb. */
     struct status why;
+    bool has_logged_hold;
     bool is_complete;        /* The data was complete at the last check. */
     uint64_t snapshot_at_us; /* When the snapshot's first page was requested; 0: none is running. */
     uint64_t snapshot_record_count; /* This and the next: the counters at that time. */

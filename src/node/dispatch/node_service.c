@@ -73,15 +73,15 @@ static bool add_signers(struct state_status *status, struct arena *arena,
 }
 
 /* Returns false without memory. */
-static bool add_degraded(const struct feature_env *env, struct arena *arena,
-                         Novakms__V1__GetStatusResponse *out) {
+static bool add_degraded(const struct feature_env *env, const struct state_snapshot *now,
+                         struct arena *arena, Novakms__V1__GetStatusResponse *out) {
     struct state_degraded *state = arena_take(arena, sizeof(*state));
     Novakms__V1__Degradation *items = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(*items));
     out->degraded = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(Novakms__V1__Degradation *));
     if (state == NULL || items == NULL || out->degraded == NULL) {
         return false;
     }
-    state_degraded_read(&env->shared, env->status, clock_mono_ms(), state);
+    state_degraded_read(now, env->status, clock_mono_ms(), state);
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state->at[i].applies) {
             novakms__v1__degradation__init(&items[i]);
@@ -138,6 +138,7 @@ void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStat
     struct arena *arena = rpc_call_arena(call);
     struct state_snapshot now;
     state_status_read(m->env->status, uv_now(rpc_call_loop(call)), &now);
+    (void)state_status_read_store(&m->env->shared, NULL, &now);
     Novakms__V1__DataStoreStatus data = NOVAKMS__V1__DATA_STORE_STATUS__INIT;
     data.namespaces = now.store.namespace_count;
     data.total_keys = now.store.key_count;
@@ -172,7 +173,7 @@ void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStat
     ProtobufCBinaryData former[STATE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
-        !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, arena, &out) ||
+        !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, &now, arena, &out) ||
         !add_live_members(&m->env->shared, arena, &out)) {
         fail_nomem(call);
         return;

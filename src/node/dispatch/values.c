@@ -204,11 +204,14 @@ bool dispatch_put_one(struct dispatch_worker *worker, struct dispatch_call *call
     return true;
 }
 
-bool dispatch_explain_hold(const struct state_shared *shared, struct status *why) {
-    uint8_t hold[REPLICA_HOLD_BYTES] = { 0 };
-    (void)state_store_lock(shared->kv);
-    (void)replica_is_held(shared->replica, hold);
+bool dispatch_is_held(const struct state_shared *shared, uint8_t hold[static REPLICA_HOLD_BYTES]) {
+    state_store_lock_briefly(shared->kv);
+    const bool is_held = replica_is_held(shared->replica, hold);
     state_store_unlock(shared->kv, false);
+    return is_held;
+}
+
+bool dispatch_explain_hold(const uint8_t hold[static REPLICA_HOLD_BYTES], struct status *why) {
     bool is_takeover = replica_hold_is_takeover(hold);
     const char *reason = "the cluster's data was lost: restore a backup, or resume without one";
     if (is_takeover) {
@@ -231,8 +234,9 @@ bool dispatch_check_call(const struct dispatch_worker *worker, struct dispatch_c
         (void)dispatch_fail_internal(call, ERR(DENIED));
         return false;
     }
-    if (worker->shared->is_data_held != NULL && atomic_load(worker->shared->is_data_held)) {
-        (void)dispatch_explain_hold(worker->shared, &call->why);
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    if (dispatch_is_held(worker->shared, hold)) {
+        (void)dispatch_explain_hold(hold, &call->why);
         return false;
     }
     return dispatch_check_shown(worker, call, seen, wrote);

@@ -22,7 +22,9 @@ enum dispatch_outcome dispatch_fail_not_found(struct dispatch_call *call,
 enum dispatch_outcome dispatch_fail_internal(struct dispatch_call *call, struct rc rc);
 /* Sets *why to the reason why data calls are refused. Returns true if the reason is a takeover of
  * the Python and Rust nodes. */
-bool dispatch_explain_hold(const struct state_shared *shared, struct status *why);
+bool dispatch_explain_hold(const uint8_t hold[static REPLICA_HOLD_BYTES], struct status *why);
+/* replica_is_held, under the store's lock. Calls and reports all ask the replica, so they cannot disagree. */
+bool dispatch_is_held(const struct state_shared *shared, uint8_t hold[static REPLICA_HOLD_BYTES]);
 /* Returns false if the caller's app id is reserved for the node. */
 bool dispatch_may_use_keys(const struct dispatch_worker *worker, const struct dispatch_call *call);
 /* Returns the calling app's keys, borrowed until the next call. DENIED for a reserved app id;

@@ -58,7 +58,7 @@ static bool is_replicating(const struct http_front *front) {
     return front->now->serving || (has_secret(front) && !front->recovery->is_waiting);
 }
 
-static bool is_reachable(const struct http_front *front, const struct http_member *member) {
+static bool is_reachable(const struct http_front *front, const struct state_member *member) {
     for (size_t i = 0; i < front->peers->count; i++) {
         if (wallet_equal(&front->peers->at[i], &member->view.wallet)) {
             return true;
@@ -81,7 +81,7 @@ static struct state state_of_self(const struct http_front *front) {
                              : (struct state){ "good", "in service" };
 }
 
-static struct state state_of(const struct http_front *front, const struct http_member *member) {
+static struct state state_of(const struct http_front *front, const struct state_member *member) {
     const struct replica_view *view = &member->view;
     if (front->recovery->is_waiting) {
         return is_reachable(front, member) ? (struct state){ "warn", "waiting for shares" }
@@ -160,7 +160,7 @@ static const char *class_of_lag(uint64_t lag_ms) {
     return lag_ms >= LAG_WORTH_A_LOOK_MS ? "warn" : "";
 }
 
-static void write_member(struct page *page, const struct http_member *member) {
+static void write_member(struct page *page, const struct state_member *member) {
     const struct replica_view *view = &member->view;
     /* The member may have responded after now_ms was read. */
     uint64_t now_ms = page->front->now_ms;

@@ -29,7 +29,7 @@ struct http_front {
     struct rotator_view rotation;
     const struct auth_instance *instances; /* The members, from the registry. */
     size_t instance_count;
-    const struct http_member *others; /* The other members, from replication. */
+    const struct state_member *others; /* The other members, from replication. */
     size_t other_count;
     uint64_t silent_count; /* This and silent_stop are from http_silent_read. */
     const char *silent_stop;

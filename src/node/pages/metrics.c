@@ -46,9 +46,10 @@ static void write_node(const struct http_node *node, const struct state_snapshot
 }
 
 __attribute__((noinline)) static void write_degraded(const struct http_node *node,
+                                                     const struct state_snapshot *now,
                                                      struct http_text *body) {
     struct state_degraded state;
-    state_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    state_degraded_read(now, node->status, node->now_ms(), &state);
     http_metric_head(body, "degraded", "gauge",
                      "Whether the node serves, but is degraded for this cause.");
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
@@ -228,7 +229,7 @@ static void write_server(const struct http_node *node, struct http_text *body) {
 void http_write_metrics(struct http_node *node, const struct state_snapshot *now,
                         struct http_text *body) {
     write_node(node, now, body);
-    write_degraded(node, body);
+    write_degraded(node, now, body);
     write_process(body);
     write_store(node, now, body);
     write_server(node, body);
@@ -237,7 +238,7 @@ void http_write_metrics(struct http_node *node, const struct state_snapshot *now
     if (node->legacy_metrics != NULL) {
         node->legacy_metrics(node->ctx, body);
     }
-    http_write_replication(node, body);
+    http_write_replication(node, now, body);
     for (size_t i = 0; i < node->feature_count; i++) {
         const struct feature_slot *slot = &node->features[i];
         const struct feature_report report = { slot->state, node->shared, now, node->now_ms() };

@@ -141,10 +141,11 @@ static json_t *data_store_object(const struct state_snapshot *now) {
         (json_int_t)now->store.tombstone_count, "conflicts", (json_int_t)now->store.conflict_count);
 }
 
-__attribute__((noinline)) static json_t *degraded_array(const struct http_node *node) {
+__attribute__((noinline)) static json_t *degraded_array(const struct http_node *node,
+                                                        const struct state_snapshot *now) {
     struct state_degraded state;
     json_t *array = json_array();
-    state_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    state_degraded_read(now, node->status, node->now_ms(), &state);
     for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         const struct state_degradation *d = &state.at[i];
         if (d->applies &&
@@ -173,7 +174,7 @@ static void write_status(const struct http_node *node, const struct state_snapsh
     json_t *status =
         json_pack("{s:s,s:s,s:o,s:s,s:I,s:o,s:o,s:o,s:o,s:o}", "status",
                   now->serving ? "healthy" : "unavailable", "reason", now->why.text, "degraded",
-                  degraded_array(node), "version", cfg->version, "uptime_seconds",
+                  degraded_array(node, now), "version", cfg->version, "uptime_seconds",
                   (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now), "cluster",
                   http_cluster_object(node, now), "data_store", data_store_object(now), "takeover",
                   legacy, "tee_key", http_tee_key_object(&now->tee_key));
@@ -235,6 +236,7 @@ static void handle_status(void *ctx, struct http_exchange *x) {
     if (!http_recent_copy(&node->status_page, now_ms, &body)) {
         struct state_snapshot now;
         state_status_read(node->status, now_ms, &now);
+        body.failed = !state_status_read_store(node->shared, http_exchange_arena(x), &now);
         write_status(node, &now, &body);
         http_recent_keep(&node->status_page, &body);
     }
@@ -255,31 +257,25 @@ static bool copy_instance(void *ctx, const struct auth_instance *instance) {
     return out->count < REGISTRY_MEMBER_COUNT_MAX;
 }
 
-/* Copies the members from the registry and from replication into the arena. Returns false if out
- * of memory. */
+/* Copies the registry's members and what is known about them into the arena. Returns false if out of memory. */
 static bool read_cluster(const struct http_node *node, struct arena *arena,
                          struct http_front *front) {
     struct instances instances = { .at = arena_take(arena, REGISTRY_MEMBER_COUNT_MAX *
                                                                sizeof(*instances.at)) };
-    struct http_member *others = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*others));
     struct recovery_peers *peers = arena_take(arena, sizeof(*peers));
     struct state_degraded *degraded = arena_take(arena, sizeof(*degraded));
-    if (instances.at == NULL || others == NULL || peers == NULL || degraded == NULL) {
+    if (instances.at == NULL || peers == NULL || degraded == NULL) {
         return false;
     }
-    state_degraded_read(node->shared, node->status, front->now_ms, degraded);
+    state_degraded_read(front->now, node->status, front->now_ms, degraded);
     front->degraded = degraded;
     recovery_peers(node->recovery, peers);
     front->peers = peers;
     state_status_signers(node->status, &front->signers);
-    store_app_stats(state_store_lock(node->shared->kv), AUTH_APP_ID_CLUSTER, &front->own_records);
-    state_store_unlock(node->shared->kv, false);
+    front->own_records = front->now->own_records;
     state_status_each_member(node->status, copy_instance, &instances);
-    while (front->other_count < REPLICA_MEMBER_COUNT_MAX &&
-           http_member_read(node, front->other_count, &others[front->other_count])) {
-        front->other_count++;
-    }
-    front->others = others;
+    front->others = front->now->replication.others;
+    front->other_count = front->now->replication.other_count;
     front->instances = instances.at;
     front->instance_count = instances.count;
     return true;
@@ -295,10 +291,12 @@ static void handle_front(void *ctx, struct http_exchange *x) {
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
     struct state_snapshot now;
     state_status_read(node->status, node->now_ms(), &now);
+    body.failed = !state_status_read_store(node->shared, http_exchange_arena(x), &now);
     const struct state_status_cfg *cfg = state_status_cfg(node->status);
     char stop[HTTP_STOP_BYTES];
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
+    recovery.is_data_held = now.replication.awaits_restore; /* As in `degraded`. */
     struct http_front front = { .cfg = cfg,
                                 .recovery = &recovery,
                                 .attest_members = node->attest_members,
@@ -327,6 +325,7 @@ static void handle_metrics(void *ctx, struct http_exchange *x) {
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
     struct state_snapshot now;
     state_status_read(node->status, node->now_ms(), &now);
+    body.failed = !state_status_read_store(node->shared, http_exchange_arena(x), &now);
     http_write_metrics(node, &now, &body);
     answer_page(x, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
 }

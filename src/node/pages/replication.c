@@ -8,47 +8,14 @@
 #include "http/samples.h"
 #include "replica/voters.h"
 #include "state/degraded.h"
-#include "state/moment.h"
 
-bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {
-    const struct state_shared *shared = node->shared;
-    struct replica_now now;
-    (void)state_lock_now(shared, &now);
-    bool is_there = replica_view(shared->replica, idx, &now, &out->view);
-    if (is_there) {
-        (void)snprintf(out->url, sizeof(out->url), "%s", out->view.url);
-        (void)snprintf(out->error, sizeof(out->error), "%s", out->view.error);
-    }
-    state_store_unlock(shared->kv, false);
-    return is_there;
-}
-
-/* Sets *why to the reason why QUORUM writes cannot succeed here; it is empty if they can. */
-static void read_quorum(const struct http_node *node, struct status *why) {
-    (void)state_store_lock(node->shared->kv);
-    (void)replica_can_agree(node->shared->replica, why);
-    state_store_unlock(node->shared->kv, false);
-}
-
-/* Like read_quorum, but a voter whose last pull has failed is missing at once, as for state/degraded.h. */
-static void read_working_quorum(const struct http_node *node, struct status *why) {
-    struct voters_health health;
-    read_quorum(node, why);
-    (void)state_store_lock(node->shared->kv);
-    replica_health(node->shared->replica, &health);
-    state_store_unlock(node->shared->kv, false);
-    if (why->code == STATUS_OK && !health.can_write) {
+/* Like r->no_quorum, but a voter whose last pull has failed is missing at once, as for state/degraded.h. */
+static void explain_working_quorum(const struct state_replication *r, struct status *why) {
+    *why = r->no_quorum;
+    if (why->code == STATUS_OK && !r->health.can_write) {
         status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters are available",
-                   health.working_count, health.count);
+                   r->health.working_count, r->health.count);
     }
-}
-
-static void read_stats(const struct http_node *node, struct replica_stats *out, bool *in_service) {
-    struct status why;
-    (void)state_store_lock(node->shared->kv);
-    replica_stats(node->shared->replica, out);
-    *in_service = replica_in_service(node->shared->replica, &why);
-    state_store_unlock(node->shared->kv, false);
 }
 
 /* ---- /status ---- */
@@ -63,7 +30,7 @@ static void read_stats(const struct http_node *node, struct replica_stats *out, 
  * - error: why the last pull failed
  * - alarm: whether a record of the member is refused permanently, or data differs after a repair
  *   (docs/operators/runbooks/data-differs.md) */
-static json_t *member_object(const struct http_node *node, const struct http_member *member) {
+static json_t *member_object(const struct http_node *node, const struct state_member *member) {
     const struct replica_view *view = &member->view;
     char wallet[WALLET_TEXT_BYTES];
     json_t *heard = view->heard_ms == 0
@@ -101,20 +68,10 @@ static json_t *silent_object(const struct http_node *node) {
     return json_pack("{s:I,s:s}", "count", (json_int_t)count, "stop", stop);
 }
 
-static enum replica_agreement read_agreement(const struct http_node *node,
-                                             struct consensus_stats *stats) {
-    const struct store *store = state_store_lock(node->shared->kv);
-    enum replica_agreement agreement = replica_agreement(node->shared->replica, store);
-    consensus_stats(node->shared->consensus, stats);
-    state_store_unlock(node->shared->kv, false);
-    return agreement;
-}
-
-static json_t *conditional_object(const struct http_node *node) {
-    struct consensus_stats stats;
+static json_t *conditional_object(const struct state_replication *r) {
     struct status no_quorum;
-    read_working_quorum(node, &no_quorum);
-    const char *reason = replica_agreement_reason(read_agreement(node, &stats));
+    explain_working_quorum(r, &no_quorum);
+    const char *reason = replica_agreement_reason(r->agreement);
     reason = reason == NULL && no_quorum.code != STATUS_OK ? no_quorum.text : reason;
     return json_pack("{s:b,s:s?}", "available", reason == NULL, "reason", reason);
 }
@@ -134,31 +91,26 @@ static json_t *conditional_object(const struct http_node *node) {
  * - resets: how often the node dropped its data since the start
  * - members: one object for each other member */
 json_t *http_cluster_object(const struct http_node *node, const struct state_snapshot *now) {
-    struct replica_stats stats;
-    bool in_service = false;
+    const struct state_replication *r = &now->replication;
     json_t *members = json_array();
-    struct http_member member;
-    for (size_t i = 0; i < REPLICA_MEMBER_COUNT_MAX && http_member_read(node, i, &member); i++) {
-        if (json_array_append_new(members, member_object(node, &member)) != 0) {
+    for (size_t i = 0; i < r->other_count; i++) {
+        if (json_array_append_new(members, member_object(node, &r->others[i])) != 0) {
             json_decref(members);
             return NULL;
         }
     }
-    struct status no_quorum;
-    read_stats(node, &stats, &in_service);
-    read_quorum(node, &no_quorum);
     const struct state_status_cfg *cfg = state_status_cfg(node->status);
     char registry[WALLET_TEXT_BYTES];
-    return json_pack("{s:I,s:s,s:I,s:I,s:o,s:b,s:I,s:s,s:I,s:I,s:I,s:o,s:o}", "kms_app_id",
-                     (json_int_t)cfg->kms_app_id, "registry_address",
-                     wallet_format(&cfg->kms_registry, registry), "total_instances",
-                     (json_int_t)now->member_count, "unusable_instances",
-                     (json_int_t)now->unusable_count, "silent_instances", silent_object(node),
-                     "in_service", (int)in_service, "seats", (json_int_t)stats.voter_count,
-                     "no_quorum", no_quorum.text, "reachable", (json_int_t)stats.reachable_count,
-                     "durability_resets", (json_int_t)stats.durability_reset_count, "resets",
-                     (json_int_t)stats.reset_count, "conditional_writes", conditional_object(node),
-                     "members", members);
+    return json_pack(
+        "{s:I,s:s,s:I,s:I,s:o,s:b,s:I,s:s,s:I,s:I,s:I,s:o,s:o}", "kms_app_id",
+        (json_int_t)cfg->kms_app_id, "registry_address",
+        wallet_format(&cfg->kms_registry, registry), "total_instances",
+        (json_int_t)now->member_count, "unusable_instances", (json_int_t)now->unusable_count,
+        "silent_instances", silent_object(node), "in_service", (int)r->in_service, "seats",
+        (json_int_t)r->stats.voter_count, "no_quorum", r->no_quorum.text, "reachable",
+        (json_int_t)r->stats.reachable_count, "durability_resets",
+        (json_int_t)r->stats.durability_reset_count, "resets", (json_int_t)r->stats.reset_count,
+        "conditional_writes", conditional_object(r), "members", members);
 }
 
 /* ---- /metrics ---- */
@@ -224,15 +176,15 @@ static void write_counts(const struct replica_stats *stats, bool in_service,
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
 }
 
-static void write_lag(const struct http_node *node, struct http_text *body) {
-    struct http_member member;
+static void write_lag(const struct state_replication *r, struct http_text *body) {
     uint64_t count = 0;
     uint64_t lag_ms = 0;
     uint64_t alarm_count = 0;
-    for (size_t i = 0; i < REPLICA_MEMBER_COUNT_MAX && http_member_read(node, i, &member); i++) {
-        count = member.view.lag_count > count ? member.view.lag_count : count;
-        lag_ms = member.view.lag_ms > lag_ms ? member.view.lag_ms : lag_ms;
-        alarm_count += member.view.has_alarm ? 1 : 0;
+    for (size_t i = 0; i < r->other_count; i++) {
+        const struct replica_view *view = &r->others[i].view;
+        count = view->lag_count > count ? view->lag_count : count;
+        lag_ms = view->lag_ms > lag_ms ? view->lag_ms : lag_ms;
+        alarm_count += view->has_alarm ? 1 : 0;
     }
     const struct http_sample samples[] = {
         { "replication_lag_records", "gauge",
@@ -262,14 +214,12 @@ static void write_durability(const struct state_durability_stats *stats, struct 
                          &stats->waits);
 }
 
-static void write_conditional(const struct http_node *node, struct http_text *body) {
-    struct consensus_stats stats;
-    struct store_stats store;
-    bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
-    struct status no_quorum = { 0 };
-    read_working_quorum(node, &no_quorum);
-    state_store_stats(node->shared->kv, &store);
-    const uint64_t *counts = stats.outcome_counts;
+static void write_conditional(const struct state_snapshot *now, struct http_text *body) {
+    const struct consensus_stats *stats = &now->replication.consensus;
+    bool is_on = now->replication.agreement == REPLICA_AGREEMENT_ON;
+    struct status no_quorum;
+    explain_working_quorum(&now->replication, &no_quorum);
+    const uint64_t *counts = stats->outcome_counts;
     WRITE_PAIRS(body, "conditional_operations_total",
                 "Conditional writes and linearizable reads, by outcome.",
                 { "read", counts[CONSENSUS_FOUND] }, { "written", counts[CONSENSUS_WRITTEN] },
@@ -283,13 +233,13 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
           "Whether conditional writes are enabled and this node reaches a majority of the voters.",
           is_on && no_quorum.code == STATUS_OK },
         { "conditional_retries_total", "counter", "Voting rounds that ended without a result.",
-          stats.retry_count },
+          stats->retry_count },
         { "conditional_finished_total", "counter",
-          "Proposals that this node completed under a later ballot.", stats.finished_count },
+          "Proposals that this node completed under a later ballot.", stats->finished_count },
         { "conditional_pending_proposals", "gauge",
-          "Accepted proposals whose record is not known to have arrived.", stats.pending_count },
+          "Accepted proposals whose record is not known to have arrived.", stats->pending_count },
         { "conditional_mixed_writes_total", "counter",
-          "Plain writes that replaced the result of a conditional write.", store.mixed_count },
+          "Plain writes that replaced the result of a conditional write.", now->store.mixed_count },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
 }
@@ -306,14 +256,13 @@ static void write_secrets(const struct http_node *node, struct http_text *body) 
                 { "ok", stats.fetched_count }, { "failed", stats.fetch_failed_count });
 }
 
-void http_write_replication(const struct http_node *node, struct http_text *body) {
-    struct replica_stats stats;
-    bool in_service = false;
-    read_stats(node, &stats, &in_service);
-    write_counts(&stats, in_service, body);
-    write_results(&stats, body);
-    write_lag(node, body);
+void http_write_replication(const struct http_node *node, const struct state_snapshot *now,
+                            struct http_text *body) {
+    const struct state_replication *r = &now->replication;
+    write_counts(&r->stats, r->in_service, body);
+    write_results(&r->stats, body);
+    write_lag(r, body);
     write_durability(node->shared->durability_stats, body);
-    write_conditional(node, body);
+    write_conditional(now, body);
     write_secrets(node, body);
 }

@@ -7,16 +7,6 @@
 #include "http/text.h"
 #include "pages/pages.h"
 
-/* A snapshot of another member. Use url and error here: the pointers in view are no longer
- * valid. */
-struct http_member {
-    struct replica_view view;
-    char url[AUTH_URL_BYTES_MAX + 16];
-    char error[REPLICA_ERROR_BYTES];
-};
-/* Copies the other member with index idx. Returns false if there is none. */
-bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out);
-
 #define HTTP_STOP_BYTES (REGISTRY_SILENT_COUNT_MAX * 21 + 160)
 /* Returns the number of silent instances: those that the registry lists but that have not
  * responded for a while. Writes the command with which the app's owner stops them, or "" if
@@ -27,4 +17,5 @@ uint64_t http_silent_read(const struct http_node *node, char stop[static HTTP_ST
 /* Returns "cluster" of /status, which the caller owns; NULL if out of memory. */
 json_t *http_cluster_object(const struct http_node *node, const struct state_snapshot *now);
 /* Appends the metrics of replication, durability and the master secret to body. */
-void http_write_replication(const struct http_node *node, struct http_text *body);
+void http_write_replication(const struct http_node *node, const struct state_snapshot *now,
+                            struct http_text *body);

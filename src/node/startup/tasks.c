@@ -149,6 +149,16 @@ static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
     return OK;
 }
 
+/* The identity is read at every tick, so that read also shows whether Odyn still works. */
+static RC check_odyn(struct tasks *tasks, struct bootstrap_identity *out) {
+    const struct rc rc = do_identity(tasks, out);
+    if (rc.err != E_OK) {
+        status_complete(&tasks->why, rc);
+    }
+    state_status_set_odyn(tasks->cfg.status, rc.err == E_OK ? "" : tasks->why.text);
+    return rc;
+}
+
 static RC do_generate(struct tasks *tasks, struct bootstrap_hash *out) {
     AUTO(secret_close) struct secret bytes = { 0 };
     TRY(odyn_random(tasks->odyn.client, &bytes, &tasks->why));
@@ -397,7 +407,7 @@ static RC run(struct tasks *tasks, const struct bootstrap_action *action,
     struct hash_tx_world world;
     switch (action->task) {
     case BOOTSTRAP_IDENTITY:
-        return do_identity(tasks, &event->result.identity);
+        return check_odyn(tasks, &event->result.identity);
     case BOOTSTRAP_MEMBERSHIP:
         return do_membership(tasks, &event->result.membership);
     case BOOTSTRAP_HASH:

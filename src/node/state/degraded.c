@@ -5,36 +5,29 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "replica/voters.h"
-
 #define SAY(field, ...) (void)snprintf(field, sizeof(field), __VA_ARGS__)
 #define RUNBOOKS "docs/operators/runbooks/"
 
-static void check_majority(const struct state_shared *shared, const struct wallet *registry,
+static void check_majority(const struct state_snapshot *now, const struct wallet *registry,
                            struct state_degradation *out) {
-    struct voters_health health;
-    uint8_t hold[REPLICA_HOLD_BYTES];
+    const struct voters_health *health = &now->replication.health;
     char address[WALLET_TEXT_BYTES];
-    (void)state_store_lock(shared->kv);
-    replica_health(shared->replica, &health);
     /* The end of a restore or takeover founds a voter set, so the earlier voters are not missed. */
-    const bool is_held = replica_is_held(shared->replica, hold);
-    state_store_unlock(shared->kv, false);
-    if (is_held || (health.can_write && health.can_read)) {
+    if (now->replication.is_held || (health->can_write && health->can_read)) {
         return;
     }
     out->applies = true;
     SAY(out->detail, "The majority is lost: only %" PRIu32 " of %" PRIu32 " voters are available.",
-        health.working_count, health.count);
+        health->working_count, health->count);
     SAY(out->fails,
         "%sQUORUM and conditional writes, linearizable reads, and changes of named keys and "
         "secrets fail. "
         "%s and plain reads work.",
-        health.can_read
+        health->can_read
             ? ""
             : "Signing, decryption and every other use of named keys and secrets fail. ",
-        health.can_read ? "Signing, decryption, derivations" : "Derivations");
-    if (health.lifeless[0] == '\0') {
+        health->can_read ? "Signing, decryption, derivations" : "Derivations");
+    if (health->lifeless[0] == '\0') {
         SAY(out->action,
             "Restart no node, and stop none on chain yet: the other voters may still be running. "
             "Check their status and their network. See " RUNBOOKS "quorum-lost.md.");
@@ -45,19 +38,37 @@ static void check_majority(const struct state_shared *shared, const struct walle
         "cut off. New nodes alone do not help; see " RUNBOOKS "quorum-lost.md. If the platform "
         "confirms that these instances have exited, stop them on chain, which is "
         "final: " STATE_STOP_FORMAT,
-        health.lifeless, wallet_format(registry, address));
+        health->lifeless, wallet_format(registry, address));
 }
 
-static void check_restore(const struct state_shared *shared, struct state_degradation *out) {
-    uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)state_store_lock(shared->kv);
-    out->applies = replica_is_held(shared->replica, hold) && !replica_hold_is_takeover(hold);
-    state_store_unlock(shared->kv, false);
+static void check_restore(const struct state_snapshot *now, struct state_degradation *out) {
+    out->applies = now->replication.awaits_restore;
     if (out->applies) {
         SAY(out->detail, "The node has the master secret, but not the data.");
         SAY(out->fails,
             "Reads, writes, and every use of named keys and secrets fail. Derivations work.");
         SAY(out->action, "Run novakmsctl recover. See docs/operators/recovery.md.");
+    }
+}
+
+/* An error may quote a server. */
+static void make_printable(char *text) {
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at < ' ' || *at > '~') {
+            *at = '?';
+        }
+    }
+}
+
+static void check_odyn(const struct state_snapshot *now, struct state_degradation *out) {
+    out->applies = now->odyn_failure[0] != '\0';
+    if (out->applies) {
+        SAY(out->detail, "The runtime's key service fails: %s.", now->odyn_failure);
+        make_printable(out->detail);
+        SAY(out->fails, "The node cannot attest itself, or give the master secret to a new node. "
+                        "Every call fails when its TLS credential expires.");
+        SAY(out->action, "Take a backup now. Start a replacement, and keep this node running until "
+                         "the replacement serves. See " RUNBOOKS "odyn-unreachable.md.");
     }
 }
 
@@ -71,11 +82,7 @@ static void check_chain(struct state_status *status, uint64_t now_ms,
     out->applies = true;
     SAY(out->detail, "The view of the chain is stale: %s.",
         view.failure.text[0] == '\0' ? "the light client is slow or behind" : view.failure.text);
-    for (char *at = out->detail; *at != '\0'; at++) { /* The error may quote the light client. */
-        if (*at < ' ' || *at > '~') {
-            *at = '?';
-        }
-    }
+    make_printable(out->detail);
     SAY(out->fails,
         "New callers may be refused, and revocations are missed. Every call fails when the view "
         "expires, in %" PRIu64 " s.",
@@ -85,20 +92,22 @@ static void check_chain(struct state_status *status, uint64_t now_ms,
         "See " RUNBOOKS "slow-light-client.md.");
 }
 
-void state_degraded_read(const struct state_shared *shared, struct state_status *status,
+void state_degraded_read(const struct state_snapshot *now, struct state_status *status,
                          uint64_t now_ms, struct state_degraded *out) {
     const struct state_status_cfg *cfg = state_status_cfg(status);
     struct state_degradation *majority = &out->at[DEGRADED_MAJORITY_LOST];
     struct state_degradation *chain = &out->at[DEGRADED_CHAIN_STALE];
     struct state_degradation *restore = &out->at[DEGRADED_AWAITING_RESTORE];
-    struct status why;
+    struct state_degradation *odyn = &out->at[DEGRADED_ODYN_UNREACHABLE];
+    *odyn = (struct state_degradation){ .cause = "odyn_unreachable" };
     *restore = (struct state_degradation){ .cause = "awaiting_restore" };
     *majority = (struct state_degradation){ .cause = "majority_lost" };
     *chain = (struct state_degradation){ .cause = "chain_stale" };
-    if (state_readiness_reason(cfg->readiness, &why)) {
-        check_majority(shared, &cfg->app_registry, majority);
+    if (now->serving) {
+        check_majority(now, &cfg->app_registry, majority);
         check_chain(status, now_ms, chain);
-        check_restore(shared, restore);
+        check_restore(now, restore);
+        check_odyn(now, odyn);
     }
-    out->is_any = majority->applies || chain->applies || restore->applies;
+    out->is_any = majority->applies || chain->applies || restore->applies || odyn->applies;
 }

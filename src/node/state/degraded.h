@@ -4,13 +4,13 @@
  * must keep sending the calls that still work. Any thread. */
 #pragma once
 
-#include "state/shared.h"
 #include "state/status.h"
 
 enum degraded_cause {
     DEGRADED_MAJORITY_LOST,
     DEGRADED_CHAIN_STALE,
     DEGRADED_AWAITING_RESTORE,
+    DEGRADED_ODYN_UNREACHABLE,
     DEGRADED_CAUSE_COUNT
 };
 
@@ -28,8 +28,8 @@ struct state_degraded {
     struct state_degradation at[DEGRADED_CAUSE_COUNT];
 };
 
-/* Fills *out. now_ms is monotonic. The caller must not hold the store's lock. */
-void state_degraded_read(const struct state_shared *shared, struct state_status *status,
+/* Fills *out from a snapshot that has the store's figures. now_ms is monotonic. */
+void state_degraded_read(const struct state_snapshot *now, struct state_status *status,
                          uint64_t now_ms, struct state_degraded *out);
 
 /* The shell command that stops instances on chain. Its arguments are the ids, each after a space, and the

@@ -21,10 +21,9 @@ struct state_owner; /* state/owner.h */
 /* Set up before the workers start, unchanged while they run. */
 struct state_shared {
     struct state_store *kv;
-    struct replica *replica;     /* Guarded by kv's lock. */
-    struct consensus *consensus; /* Guarded by the same lock. */
-    atomic_bool *is_stopping;    /* Long polls end at once. */
-    atomic_bool *is_data_held;   /* Data calls are refused (replica_is_held). NULL: never. */
+    struct replica *replica;                 /* Guarded by kv's lock. */
+    struct consensus *consensus;             /* Guarded by the same lock. */
+    atomic_bool *is_stopping;                /* Long polls end at once. */
     const struct state_readiness *readiness; /* Decides if a write may proceed after a wait. */
     struct keys_ring *keys;
     /* The workers' initial master secret. Zero: none until dispatch_runner_use_secret. */

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "auth_base/rules.h"
 #include "keys/named.h"
+#include "state/moment.h"
 
 struct state_status {
     struct state_status_cfg cfg;
@@ -23,6 +25,7 @@ struct state_status {
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
     struct state_tee_key tee_key;
+    char odyn_failure[STATE_ODYN_FAILURE_BYTES];
     struct state_chain_view chain;
     struct registry_members members;
 };
@@ -117,6 +120,12 @@ void state_status_master_hash(struct state_status *status, uint8_t hash[static S
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
+void state_status_set_odyn(struct state_status *status, const char *failure) {
+    (void)pthread_mutex_lock(&status->mutex);
+    text_copy(failure, status->odyn_failure, sizeof(status->odyn_failure));
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
 void state_status_set_kept(struct state_status *status, const struct state_kept *kept) {
     ASSERT(kept->former_count <= STATE_FORMER_COUNT_MAX);
     (void)pthread_mutex_lock(&status->mutex);
@@ -201,6 +210,7 @@ static void read_guarded(struct state_status *status, struct state_snapshot *out
     memcpy(out->url, status->url, sizeof(out->url));
     memcpy(out->master_hash, status->master_hash, sizeof(out->master_hash));
     out->kept = status->kept;
+    memcpy(out->odyn_failure, status->odyn_failure, sizeof(out->odyn_failure));
     out->tee_key = status->tee_key;
     memcpy(out->tee_pubkey, status->tee_pubkey, sizeof(out->tee_pubkey));
     out->tee_pubkey_len = status->tee_pubkey_len;
@@ -230,8 +240,42 @@ void state_status_read(struct state_status *status, uint64_t now_ms, struct stat
     if (status->cfg.keys != NULL) {
         out->origin = keys_ring_origin(status->cfg.keys, out->master_hash);
     }
-    state_store_writer(status->cfg.kv, out->writer);
-    state_store_stats(status->cfg.kv, &out->store);
+}
+
+static bool copy_others(const struct replica *replica, const struct replica_now *now,
+                        struct arena *arena, struct state_replication *out) {
+    const size_t count = replica_other_count(replica);
+    out->others = arena_take(arena, count * sizeof(*out->others));
+    out->other_count = out->others == NULL ? 0 : count;
+    for (size_t i = 0; i < out->other_count; i++) {
+        struct state_member *member = &out->others[i];
+        (void)replica_view(replica, i, now, &member->view);
+        text_copy(member->view.url, member->url, sizeof(member->url));
+        text_copy(member->view.error, member->error, sizeof(member->error));
+    }
+    return out->other_count == count;
+}
+
+bool state_status_read_store(const struct state_shared *shared, struct arena *arena,
+                             struct state_snapshot *out) {
+    struct state_replication *r = &out->replication;
+    struct replica_now now;
+    struct status why;
+    const struct store *store = state_lock_now(shared, &now);
+    memcpy(out->writer, store_writer(store), sizeof(out->writer));
+    store_stats(store, &out->store);
+    store_app_stats(store, AUTH_APP_ID_CLUSTER, &out->own_records);
+    replica_stats(shared->replica, &r->stats);
+    consensus_stats(shared->consensus, &r->consensus);
+    replica_health(shared->replica, &r->health);
+    r->agreement = replica_agreement(shared->replica, store);
+    (void)replica_can_agree(shared->replica, &r->no_quorum);
+    r->in_service = replica_in_service(shared->replica, &why);
+    r->is_held = replica_is_held(shared->replica, r->hold);
+    r->awaits_restore = r->is_held && !replica_hold_is_takeover(r->hold);
+    const bool is_complete = arena == NULL || copy_others(shared->replica, &now, arena, r);
+    state_store_unlock(shared->kv, false);
+    return is_complete;
 }
 
 void state_status_each_member(struct state_status *status,

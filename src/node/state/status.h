@@ -5,9 +5,8 @@
 
 #include "keys/generations.h"
 #include "registry/registry.h"
-#include "state/clock.h"
-#include "state/readiness.h"
-#include "state/store.h"
+#include "replica/voters.h"
+#include "state/shared.h"
 
 #define STATE_HASH_BYTES 32
 
@@ -97,6 +96,10 @@ void state_status_set_tee_pubkey(struct state_status *status, struct span der);
 /* Sets the result of checking the runtime's encryption scheme. */
 void state_status_set_scheme(struct state_status *status, enum state_scheme scheme);
 
+#define STATE_ODYN_FAILURE_BYTES 256
+/* Copies the error of the latest check of Odyn; "" after a success. */
+void state_status_set_odyn(struct state_status *status, const char *failure);
+
 /* Sets the fields of GetStatusResponse with these names. */
 void state_status_set_collecting(struct state_status *status, uint32_t collecting,
                                  uint32_t collected_from);
@@ -119,6 +122,27 @@ void state_status_set_tls(struct state_status *status, uint64_t not_after_unix_s
 void state_status_open_unproven(struct state_status *status, uint64_t app_id);
 void state_status_close_unproven(struct state_status *status, uint64_t app_id);
 
+/* A snapshot of another member. Use url and error here: the pointers in view are no longer valid. */
+struct state_member {
+    struct replica_view view;
+    char url[AUTH_URL_BYTES_MAX + 16];
+    char error[REPLICA_ERROR_BYTES];
+};
+
+struct state_replication {
+    struct replica_stats stats;
+    struct consensus_stats consensus;
+    struct voters_health health;
+    enum replica_agreement agreement;
+    struct status no_quorum; /* Of replica_can_agree; empty if the node has a majority. */
+    bool in_service;
+    bool is_held;        /* For a restore or a takeover. */
+    bool awaits_restore; /* Held, and not for a takeover. */
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    struct state_member *others;
+    size_t other_count;
+};
+
 struct state_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
@@ -138,8 +162,12 @@ struct state_snapshot {
     bool is_operator;        /* The node itself is a member. */
     uint64_t member_count;   /* All members that the registry lists. */
     uint64_t unusable_count; /* Active instances that are not members (struct registry_listing). */
+    char odyn_failure[STATE_ODYN_FAILURE_BYTES]; /* Empty unless the last check of Odyn failed. */
+    /* The rest is zero until state_status_read_store. */
     uint8_t writer[STORE_WRITER_BYTES];
     struct store_stats store;
+    struct store_stats own_records; /* The part of `store` that is the cluster's own. */
+    struct state_replication replication;
 };
 
 /* Returns the configuration, borrowed. Take url, wallet and master_hash from the snapshot
@@ -147,6 +175,11 @@ struct state_snapshot {
 const struct state_status_cfg *state_status_cfg(const struct state_status *status);
 /* Takes a snapshot. now_ms is monotonic. */
 void state_status_read(struct state_status *status, uint64_t now_ms, struct state_snapshot *out);
+/* Completes a snapshot with what the store's lock guards. It takes the lock once, so the figures of a report
+ * agree with each other. Copies the other members into the arena, unless that is NULL. Returns false if the
+ * arena has no room for them. */
+bool state_status_read_store(const struct state_shared *shared, struct arena *arena,
+                             struct state_snapshot *out);
 
 /* The statement signers, by generation. Zero for a generation that the node does not use. */
 struct state_signers {

@@ -90,6 +90,10 @@ struct store *state_store_lock(struct state_store *kv) {
     return kv->store;
 }
 
+void state_store_lock_briefly(struct state_store *kv) {
+    lock(kv);
+}
+
 void state_store_unlock(struct state_store *kv, bool changed) {
     unlock(kv);
     if (changed) {

@@ -26,6 +26,8 @@ void state_store_close(struct state_store **kv);
  * state that belongs with the store, such as the replica. Handle at most 64 records or 64 KiB at a
  * time. The lock is fair: a waiting thread gets it before a thread that has just released it. */
 struct store *state_store_lock(struct state_store *kv);
+/* Likewise, but may overtake waiting threads, which is cheaper. For one lookup, never in a loop. */
+void state_store_lock_briefly(struct state_store *kv);
 /* Releases the lock. If `changed` is set, notifies the listeners, because a call may be waiting for
  * the change. */
 void state_store_unlock(struct state_store *kv, bool changed);

@@ -43,9 +43,6 @@ uint32_t backup_call_newest(const struct backup_call *c);
 void backup_summary_fill(const struct backup_call *c, const struct backup_head *head,
                          Novakms__V1__BackupSummary *out);
 
-/* Returns true if the cluster is awaiting a restore after a recovery. */
-bool backup_is_held(const struct backup_call *c);
-
 /* ShowBackup and RestoreBackup. Their texts name the file's contents, so the checks open its last head. */
 RC backup_claim_show(struct method_call *m, const Novakms__V1__ShowBackupRequest *in);
 RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupRequest *in);

@@ -93,15 +93,6 @@ RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct b
                : FAIL_FOR(&c->why, MALFORMED, BACKUP_DAMAGED, "the backup is damaged");
 }
 
-bool backup_is_held(const struct backup_call *c) {
-    const struct state_shared *shared = c->service->cfg.shared;
-    uint8_t hold[REPLICA_HOLD_BYTES];
-    (void)state_store_lock(shared->kv);
-    bool is_held = replica_is_held(shared->replica, hold);
-    state_store_unlock(shared->kv, false);
-    return is_held;
-}
-
 void backup_summary_fill(const struct backup_call *c, const struct backup_head *head,
                          Novakms__V1__BackupSummary *out) {
     novakms__v1__backup_summary__init(out);

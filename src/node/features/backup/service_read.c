@@ -50,8 +50,9 @@ static const struct state_shared *shared_of(const struct reading *r) {
 }
 
 static RC check_not_held(struct backup_call *c) {
-    if (backup_is_held(c)) {
-        (void)dispatch_explain_hold(c->service->cfg.shared, &c->why);
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    if (dispatch_is_held(c->service->cfg.shared, hold)) {
+        (void)dispatch_explain_hold(hold, &c->why);
         return ERR(UNAVAILABLE);
     }
     return OK;

@@ -31,14 +31,6 @@ struct request {
     uint8_t hold[REPLICA_HOLD_BYTES]; /* The current one. */
 };
 
-static bool read_hold(const struct backup_call *c, uint8_t hold[static REPLICA_HOLD_BYTES]) {
-    const struct state_shared *shared = c->service->cfg.shared;
-    (void)state_store_lock(shared->kv);
-    bool is_held = replica_is_held(shared->replica, hold);
-    state_store_unlock(shared->kv, false);
-    return is_held;
-}
-
 static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
                    struct backup_head *end) {
     TRY(backup_call_open_head(c, dispatch_span(ciphertext), end));
@@ -130,7 +122,7 @@ void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupReque
     out.acceptance_threshold =
         may_restore(&r->call, false) ? 0 : admission_threshold(r->call.admission);
     out.is_truncated = !r->end.is_end;
-    out.is_data_held = read_hold(&r->call, hold);
+    out.is_data_held = dispatch_is_held(r->call.service->cfg.shared, hold);
     out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
     closure(&out, m->rpc);
 }
@@ -206,7 +198,7 @@ static RC read_request(struct backup_call *c, struct request *r) {
     TRY(backup_call_read_header(c, in->header));
     TRY(open_end(c, in->end, r->salvage_count > 0, &r->end));
     TRY(read_wanted(c, in, &r->wanted));
-    r->is_held = read_hold(c, r->hold);
+    r->is_held = dispatch_is_held(c->service->cfg.shared, r->hold);
     return read_claim(c, r);
 }
 
@@ -225,7 +217,7 @@ RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupR
  * serves data. A takeover supplies its own data. */
 static RC check_state(struct backup_call *c, const struct request *r) {
     const char *reason = NULL;
-    if (r->is_held && dispatch_explain_hold(c->service->cfg.shared, &c->why)) {
+    if (r->is_held && dispatch_explain_hold(r->hold, &c->why)) {
         c->why.code = STATUS_FAILED_PRECONDITION;
         return ERR(DENIED);
     }

@@ -48,13 +48,13 @@ json_t *http_recovery_object(const struct feature_report *report) {
             return NULL;
         }
     }
-    hex_encode((struct span){ view.hold, sizeof(view.hold) }, hold);
-    return json_pack("{s:I,s:o,s:b,s:s?,s:I,s:b,s:s?}", "needed",
-                     (json_int_t)view.custodians->needed, "custodians", custodians, "is_waiting",
-                     (int)view.is_waiting, "collector",
-                     view.is_waiting ? wallet_format(&view.collector, wallet) : NULL, "given",
-                     (json_int_t)view.collected, "is_data_held", (int)view.is_data_held, "hold_id",
-                     view.is_data_held ? hold : NULL);
+    hex_encode((struct span){ report->now->replication.hold, REPLICA_HOLD_BYTES }, hold);
+    return json_pack(
+        "{s:I,s:o,s:b,s:s?,s:I,s:b,s:s?}", "needed", (json_int_t)view.custodians->needed,
+        "custodians", custodians, "is_waiting", (int)view.is_waiting, "collector",
+        view.is_waiting ? wallet_format(&view.collector, wallet) : NULL, "given",
+        (json_int_t)view.collected, "is_data_held", (int)report->now->replication.awaits_restore,
+        "hold_id", report->now->replication.awaits_restore ? hold : NULL);
 }
 
 /* ---- /metrics ---- */
@@ -84,7 +84,7 @@ void http_write_recovery(const struct feature_report *report, struct http_text *
           view.is_waiting },
         { "recovery_data_held", "gauge",
           "Whether data is missing and awaits a restore, so that only keys are served.",
-          view.is_data_held },
+          report->now->replication.awaits_restore },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     http_metric_head(body, "recovery_share_fetched", "gauge",

@@ -97,7 +97,7 @@ struct world {
     struct state_status_cfg cfg;
     struct state_snapshot now;
     struct auth_instance instances[2];
-    struct http_member others[2];
+    struct state_member others[2];
     struct custodians custodians;
     struct recovery_view recovery;
     struct recovery_peers peers;
@@ -122,7 +122,7 @@ static void open_world(struct world *world) {
         .out = { .bytes_max = 1 << 20 },
     };
     for (size_t i = 0; i < 2; i++) {
-        struct http_member *other = &world->others[i];
+        struct state_member *other = &world->others[i];
         other->view = (struct replica_view){ .wallet = { { (uint8_t)(0x22 + 0x11 * i) } },
                                              .reachable = true,
                                              .in_service = true,

@@ -35,7 +35,8 @@ static const struct {
                                    "secret as leaked.",
                                    "verify" },
     [TOPIC_ATTESTATION_MISSING] = { "These instances supply no attestation document.",
-                                    "Find the reason. Releases before 0.2.0 need an upgrade, and "
+                                    "If a node's /status says odyn_unreachable, take a backup and "
+                                    "replace the node. Releases before 0.2.0 need an upgrade, and "
                                     "until then --ignore attestation-missing.",
                                     "verify" },
     [TOPIC_FORMER_SECRET] = { "These nodes keep a former master secret.",
@@ -71,6 +72,10 @@ static const struct {
                              "repair.",
                              "Take a backup from each node, and replace the node that differs.",
                              NULL },
+    [TOPIC_ODYN_UNREACHABLE] = { "Odyn, the key service of these nodes' runtime, does not respond.",
+                                 "Take a backup now. Start a replacement for each, and stop a node "
+                                 "only once its replacement serves.",
+                                 NULL },
     [TOPIC_RUNTIME_SCHEME] = { "These nodes do not know their runtime's encryption scheme.",
                                "Keep the applications' images, and upgrade to a release that knows "
                                "it.",
@@ -116,7 +121,8 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     ctl_item_advise(item, "%s", remedies[topic].action);
     if (remedies[topic].command != NULL) {
         ctl_item_command(item, CTL_BY_OPERATOR, "%s", remedies[topic].command);
-    } else if (topic == TOPIC_CHAIN_STALE || topic == TOPIC_BACKUP_DUE) {
+    } else if (topic == TOPIC_CHAIN_STALE || topic == TOPIC_BACKUP_DUE ||
+               topic == TOPIC_ODYN_UNREACHABLE) {
         ctl_item_backup(item);
     }
     if (topic == TOPIC_ROTATION) {

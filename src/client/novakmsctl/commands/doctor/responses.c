@@ -113,6 +113,9 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
         if (strcmp(d->cause, "chain_stale") == 0) {
             judge(node, TOPIC_CHAIN_STALE, true);
         }
+        if (strcmp(d->cause, "odyn_unreachable") == 0) {
+            judge(node, TOPIC_ODYN_UNREACHABLE, true);
+        }
         ctl_append(node->reason, sizeof(node->reason), "%s%s", i == 0 ? "" : " ", d->detail);
     }
 }

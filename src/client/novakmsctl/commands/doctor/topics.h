@@ -81,6 +81,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(MEMORY_DIFFERS, "memory-differs", WARNING, "runbooks/storage-full", "The smallest node may not hold all data.") \
     X(LAG, "replication-lag", WARNING, "runbooks/replication-failing", "Plain reads return old values.") \
     X(DATA_DIFFERS, "data-differs", CRITICAL, "runbooks/data-differs", "Reads depend on the node that responds.") \
+    X(ODYN_UNREACHABLE, "odyn-unreachable", CRITICAL, "runbooks/odyn-unreachable", \
+      "They cannot give the master secret to a new node, and leave service within a day.") \
     X(RUNTIME_SCHEME, "runtime-scheme", WARNING, "runbooks/runtime-scheme", "Rebuilt applications may be refused.") \
     X(NO_PAGES, "pages-unreadable", WARNING, "monitoring", "Their voters, backups and capacity are not checked.") \
     X(UNSAVED, "unsaved-data", CRITICAL, "runbooks/nodes-stranded", "The writes since the last backup are lost.") \

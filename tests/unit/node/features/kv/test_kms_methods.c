@@ -178,9 +178,11 @@ static void test_put_get_delete(void **state) {
 static void test_data_that_awaits_a_restore(void **state) {
     (void)state;
     struct fixture f;
-    atomic_bool is_held = true;
+    const uint8_t hold[REPLICA_HOLD_BYTES] = { 1 };
+    const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                            .owner.names_wait = true };
     fixture_open(&f);
-    f.shared.is_data_held = &is_held;
+    replica_set_hold(f.replica, f.master.hash, hold);
     Novakms__V1__GetResponse got;
     Novakms__V1__ListRequest list = NOVAKMS__V1__LIST_REQUEST__INIT;
     Novakms__V1__ListResponse listed;
@@ -192,7 +194,7 @@ static void test_data_that_awaits_a_restore(void **state) {
     assert_failed(&f, fixture_put(&f, &value, NULL), UNAVAILABLE);
     assert_failed(&f, CALL(&f, kv_list, list_response, &list, &listed), UNAVAILABLE);
     assert_int_equal(CALL(&f, kv_derive, derive_response, &derive, &derived), DISPATCH_ANSWERED);
-    is_held = false;
+    assert_true(replica_end_hold(f.replica, &by_owner));
     assert_failed(&f, fixture_get(&f, "k", &got), NOT_FOUND);
     fixture_close(&f);
 }
