@@ -138,6 +138,22 @@ def test_the_descriptor_limit_is_raised_first(start: Start) -> None:
     stop(node, output)
 
 
+@pytest.mark.parametrize("name, device, before, after", [
+    ("capsule-runtime", "nsm", "1024:4096", 16384 if HELD & SYS_RESOURCE else 4096),
+    ("odyn", "nsm", "1024:17000", 16384), ("odyn", "nsm", "17000:17000", 17000),
+    ("capsule-runtime", "other", "1024:4096", 1024), ("supervisor", "nsm", "1024:4096", 1024)])
+def test_only_an_enclave_runtime_gets_more_descriptors(start: Start, name: str, device: str, before: str,
+                                                       after: int) -> None:
+    """The parent is a shell with that name and a /dev of its own. The node exits with it."""
+    script = (f"mount -t tmpfs none /dev; touch /dev/{device}; printf {name} >/proc/$$/comm; "
+              'setpriv --pdeathsig KILL "$@"; exit')
+    parent, output = start(["prlimit", "--nofile=" + before, "unshare", "--mount", "--propagation",
+                            "private", "sh", "-ec", script, "sh"])
+    assert resource.prlimit(parent.pid, resource.RLIMIT_NOFILE)[0] == after
+    logged = re.findall(r"node\.runtime (\S+)", output())
+    assert logged == ([] if after == 1024 else [f"descriptors={after}"])
+
+
 @pytest.mark.parametrize("setting", ["NODE_HTTP_LISTEN", "NODE_RPC_LISTEN"])
 def test_a_port_below_1024_keeps_its_capability(start: Start, setting: str) -> None:
     node, output = start(OWN_NETWORK, **{setting: "127.0.0.1:443"})

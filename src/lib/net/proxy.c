@@ -266,6 +266,8 @@ RC net_proxy_read_answer(struct span input, size_t *head_len, struct status *why
         meaning = ": the credentials are missing or wrong";
     } else if (head.code == 403) {
         meaning = ": it does not allow this target";
+    } else if (head.code == 401) { /* How an enclave's runtime refuses. */
+        meaning = ": it does not allow this target; add the host to the app's egress list";
     } else if (head.code == 502 || head.code == 503 || head.code == 504) {
         meaning = ": it cannot reach the target";
     }

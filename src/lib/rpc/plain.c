@@ -3,7 +3,6 @@
  * storms and heavy call load. */
 #define _GNU_SOURCE /* accept4 */
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,11 +17,9 @@
 #define REQUEST_MS 10000u
 #define STALL_MS 30000u
 #define INPUT_BYTES_MAX ((size_t)128 * 1024)
-/* A connection that has been idle this long is evicted if others are waiting. */
+/* A connection that has been idle this long is evicted if the port is full. */
 #define SPARE_MS 10000u
 #define DRAIN_LOOK_MS 10u
-
-static void update_listener(struct plain *plain);
 
 /* ---- Connections ---- */
 
@@ -33,7 +30,6 @@ static void set_count(struct plain *plain, uint32_t count) {
 
 static void conn_left(struct plain *plain) {
     set_count(plain, plain->conn_count - 1);
-    update_listener(plain);
 }
 
 /* Uncounts and frees visitor. */
@@ -107,40 +103,53 @@ static bool is_full(const struct plain *plain) {
     return plain->conn_count >= plain->worker->server->cfg.conn_count_max;
 }
 
-/* Evicts idle connections, so that they cannot lock out new clients. */
-static void evict_idle(struct plain *plain) {
+/* Closes a connection that has been idle for SPARE_MS, so that idle ones cannot lock out new clients. Returns
+ * false if there is none. */
+static bool evict_idle(struct plain *plain) {
     uint64_t now_ms = uv_now(&plain->worker->thread.loop);
-    uint32_t closed_count = 0;
+    if (now_ms < plain->evict_at_ms) {
+        return false;
+    }
     for (struct net_conn *conn = plain->worker->io->conns; conn != NULL; conn = conn->next) {
-        bool is_spare = conn->state == CONN_OPEN && !is_busy(conn) && !conn->is_waiting &&
-                        now_ms - conn->read_at_ms >= SPARE_MS;
-        if (is_spare && closed_count < ACCEPT_BATCH_MAX) {
-            net_conn_close(conn, OK, "idle while others wait");
-            closed_count++;
+        if (conn->state == CONN_OPEN && !is_busy(conn) && !conn->is_waiting &&
+            now_ms - conn->read_at_ms >= SPARE_MS) {
+            net_conn_close(conn, OK, "idle while the port is full");
+            return true;
         }
     }
+    plain->evict_at_ms = now_ms + ACCEPT_RETRY_MS;
+    return false;
 }
+
+/* A surplus connection must not wait in the kernel's queue. An enclave's runtime holds two descriptors for it,
+ * and loses its key service when it runs out of them. */
+static void take_conn(struct plain *plain, int fd) {
+    if (!is_full(plain) || evict_idle(plain)) {
+        start_conn(plain, fd);
+        return;
+    }
+    /* Event http.full: The plain port is at its limit, and closes new connections. */
+    LOG_LIMITED(WARN, "http.full", "connections=%u", plain->conn_count);
+    (void)close(fd);
+}
+
+static void on_listener(uv_poll_t *handle, int status, int events);
 
 static void on_retry(uv_timer_t *timer) {
     struct plain *plain = timer->data;
-    struct pollfd waiting = { .fd = plain->fd, .events = POLLIN };
-    if (is_full(plain) && poll(&waiting, 1, 0) > 0) {
-        evict_idle(plain);
-    }
-    update_listener(plain);
+    (void)uv_poll_start(&plain->listener, UV_READABLE, on_listener);
 }
 
 static void stop_listening(struct plain *plain) {
-    plain->is_listening = false;
     (void)uv_poll_stop(&plain->listener);
-    (void)uv_timer_start(&plain->retry, on_retry, ACCEPT_RETRY_MS, ACCEPT_RETRY_MS);
+    (void)uv_timer_start(&plain->retry, on_retry, ACCEPT_RETRY_MS, 0);
 }
 
 static void on_listener(uv_poll_t *handle, int status, int events) {
     struct plain *plain = handle->data;
     (void)status;
     (void)events;
-    for (uint32_t i = 0; i < ACCEPT_BATCH_MAX && !is_full(plain); i++) {
+    for (uint32_t i = 0; i < ACCEPT_BATCH_MAX; i++) {
         int fd = accept4(plain->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0 && errno == EAGAIN) {
             break;
@@ -155,23 +164,8 @@ static void on_listener(uv_poll_t *handle, int status, int events) {
             stop_listening(plain);
             return;
         }
-        start_conn(plain, fd);
+        take_conn(plain, fd);
     }
-    update_listener(plain);
-}
-
-static void update_listener(struct plain *plain) {
-    bool wants = !is_full(plain);
-    if (wants == plain->is_listening || uv_is_closing((uv_handle_t *)&plain->listener)) {
-        return;
-    }
-    if (!wants) {
-        stop_listening(plain);
-        return;
-    }
-    plain->is_listening = true;
-    (void)uv_timer_stop(&plain->retry);
-    (void)uv_poll_start(&plain->listener, UV_READABLE, on_listener);
 }
 
 /* ---- Upgrades ---- */
@@ -248,7 +242,7 @@ void plain_listen(void *arg) {
     ASSERT(ret == 0); /* A socket that we just made non-blocking. */
     plain->listener.data = plain;
     plain->is_open = true;
-    update_listener(plain);
+    (void)uv_poll_start(&plain->listener, UV_READABLE, on_listener);
 }
 
 static void on_drain(uv_timer_t *timer) {

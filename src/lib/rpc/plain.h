@@ -17,11 +17,11 @@ struct plain {
     struct net_budget budget; /* A part of the server's. */
     int fd;
     uv_poll_t listener;
-    uv_timer_t retry; /* Checks whether accepting can resume. */
+    uv_timer_t retry; /* Resumes accepting after an error. */
     uint32_t conn_count;
     atomic_uint_least64_t shown_count; /* conn_count, for the metrics. */
     bool is_open;                      /* listener is initialised. */
-    bool is_listening;
+    uint64_t evict_at_ms; /* The next search for an idle connection, after one that found none. */
     uint64_t drain_until_ms;
 };
 /* Call it before the worker's thread starts. Errors: NOMEM. */

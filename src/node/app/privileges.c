@@ -2,20 +2,23 @@
 /* Changes the node's user and capabilities. See privileges.h, and capabilities(7) for the kernel's
  * rules. A step that would change nothing is skipped, because the system call filter of an
  * unprivileged service may forbid it. */
-#define _GNU_SOURCE /* setresuid, setresgid */
+#define _GNU_SOURCE /* prlimit, setresuid, setresgid */
 #include "app/privileges.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <linux/capability.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/fds.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "base/process.h"
@@ -23,6 +26,8 @@
 
 #define BIT(capability) (UINT64_C(1) << (capability))
 #define CAPABILITY_COUNT_MAX 64ul
+/* For 8,192 relayed connections. Each also costs the enclave memory, so the limit stays finite. */
+#define RUNTIME_FD_COUNT 16384u
 
 struct capabilities {
     uint64_t effective;
@@ -138,10 +143,59 @@ static RC leave_root(uint64_t held, const char **obstacle, struct status *why) {
     return OK;
 }
 
+/* Returns true in a Nitro enclave, if the process is the platform's runtime or Enclaver's. */
+static bool is_enclave_runtime(pid_t pid) {
+    char path[32];
+    char name[32] = "";
+    if (access("/dev/nsm", F_OK) != 0) {
+        return false;
+    }
+    (void)snprintf(path, sizeof(path), "/proc/%d/comm", pid);
+    AUTO(fds_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && read(fd, name, sizeof(name) - 1) > 0 &&
+           (strcmp(name, "capsule-runtime\n") == 0 || strcmp(name, "odyn\n") == 0);
+}
+
+/* Stops at the hard limit without CAP_SYS_RESOURCE. Sets *limit to the result. Returns false with errno. */
+static bool raise_fd_limit_of(pid_t pid, struct rlimit *limit) {
+    if (prlimit(pid, RLIMIT_NOFILE, NULL, limit) != 0) {
+        return false;
+    }
+    if (limit->rlim_cur >= RUNTIME_FD_COUNT) {
+        return true;
+    }
+    const rlim_t hard = limit->rlim_max;
+    *limit = (struct rlimit){ RUNTIME_FD_COUNT, hard > RUNTIME_FD_COUNT ? hard : RUNTIME_FD_COUNT };
+    if (prlimit(pid, RLIMIT_NOFILE, limit, NULL) == 0) {
+        return true;
+    }
+    *limit = (struct rlimit){ hard, hard };
+    return prlimit(pid, RLIMIT_NOFILE, limit, NULL) == 0;
+}
+
+/* The runtime starts with 1,024 descriptors, and its key service exits at the first failed accept. Any other
+ * parent, such as a shell or systemd, is left alone. */
+static void raise_runtime_limit(void) {
+    const pid_t parent = getppid();
+    struct rlimit limit = { 0 };
+    if (!is_enclave_runtime(parent)) {
+        return;
+    }
+    if (raise_fd_limit_of(parent, &limit)) {
+        /* Event node.runtime: The descriptor limit of the enclave's runtime, or why the node could not raise it. */
+        LOG(INFO, "node.runtime", "descriptors=%" PRIu64, (uint64_t)limit.rlim_cur);
+    } else {
+        LOG(WARN, "node.runtime",
+            "reason=\"cannot raise its descriptor limit: %s; start the node as root\"",
+            strerror(errno));
+    }
+}
+
 RC privileges_drop(const struct node_config *config, bool is_dev, struct status *why) {
     struct capabilities held = { 0 };
     const char *obstacle = NULL;
     rpc_server_reserve_fds((uint32_t)config->connections_max);
+    raise_runtime_limit();
     TRY(get_capabilities(&held, why));
     TRY(set_capabilities(held.permitted, why));
     if ((held.permitted & BIT(CAP_SETPCAP)) != 0) {

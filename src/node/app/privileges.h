@@ -10,7 +10,8 @@
  * /etc/passwd, and it is among the 65,536 ids that a rootless container has. */
 #define PRIVILEGES_ID 65532
 
-/* Raises the descriptor limit, leaves root, drops capabilities and sets no_new_privs. A development
+/* Raises the descriptor limits of the node and of an enclave's runtime.
+ * Then leaves root, drops capabilities and sets no_new_privs. A development
  * node (is_dev) keeps its user and its access to files, because it uses its directory until it exits.
  *
  * Call it after secret_harden_process and before any thread starts: Linux keeps capabilities and

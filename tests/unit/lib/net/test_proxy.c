@@ -247,6 +247,8 @@ static struct answer_row {
       "answers 407: the credentials are missing or wrong" },
     { "forbidden", "HTTP/1.1 403 No\r\n\r\n", E_DENIED, 19,
       "answers 403: it does not allow this target" },
+    { "runtime_refuses", "HTTP/1.1 401 No\r\n\r\n", E_DENIED, 19,
+      "answers 401: it does not allow this target; add the host to the app's egress list" },
     { "bad_gateway", "HTTP/1.1 502 x\r\n\r\n", E_DENIED, 18,
       "answers 502: it cannot reach the target" },
     { "unavailable", "HTTP/1.1 503 x\r\n\r\n", E_DENIED, 18,

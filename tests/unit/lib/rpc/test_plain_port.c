@@ -28,6 +28,7 @@ static uint64_t plain_conn_count(struct fixture *f) {
 /* ---- Things done on the plain worker ---- */
 
 static void age_conns(struct rpc_worker *w) {
+    w->server->plain.evict_at_ms = 0;
     for (struct net_conn *conn = w->io->conns; conn != NULL; conn = conn->next) {
         conn->read_at_ms -= 60000;
     }
@@ -122,8 +123,7 @@ static void test_refused(void **state) {
     fixture_plain_accept = NULL;
 }
 
-/* As many as the TLS port; the next one waits in the kernel's queue until one is gone, or has been
- * idle for a while. */
+/* As many as the TLS port. A further one is closed, unless another has been idle for a while. */
 static void test_conn_count(void **state) {
     (void)state;
     struct fixture *f = &the_fixture;
@@ -134,18 +134,15 @@ static void test_conn_count(void **state) {
         expect_echo(fds[i]);
     }
     fds[4] = plain_open(f);
-    client_send_raw(fds[4], SPAN_LIT(HTTP_HELLO));
-    on_plain_worker(f, resume_conns); /* It has turned meanwhile. */
     uint8_t buf[8];
-    assert_int_equal(recv(fds[4], buf, sizeof(buf), MSG_DONTWAIT), -1);
+    assert_int_equal(client_recv_raw(fds[4], buf, 1), 0);
     assert_int_equal(plain_conn_count(f), 4);
-    (void)close(fds[0]);
-    expect_hello(fds[4]);
     on_plain_worker(f, age_conns);
     fds[5] = plain_open(f);
     expect_echo(fds[5]);
-    assert_int_equal(client_recv_raw(fds[1], buf, 1), 0);
-    for (size_t i = 1; i < 6; i++) {
+    assert_int_equal(client_recv_raw(fds[3], buf, 1), 0);
+    expect_echo(fds[0]);
+    for (size_t i = 0; i < 6; i++) {
         (void)close(fds[i]);
     }
     fixture_stop(f);
