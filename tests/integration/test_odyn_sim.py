@@ -420,6 +420,25 @@ def test_attestation_with_public_key(sim):
     assert json.loads(doc["user_data"]) == {"eth_addr": sim.wallet}
 
 
+def test_a_visitor_chooses_the_key_with_an_array(sim):
+    """The key's bits are not checked, so they can have the 120-byte form of a genuine enclave key."""
+    key = spki_der(ec.generate_private_key(ec.SECP384R1()).public_key())
+    wrapped = b"\x30\x81\x8d" + key[2:20] + b"\x03\x79\x00" + key
+    pem = "-----BEGIN PUBLIC KEY-----\n%s-----END PUBLIC KEY-----\n" % base64.encodebytes(
+        wrapped).decode()
+    nonce = os.urandom(1024)
+    doc = document(sim.request("POST", "/.well-known/attestation", json.dumps(
+        [base64.b64encode(nonce).decode(), pem, {"eth_addr": "0x1"}]))[2])
+    assert (doc["public_key"], doc["nonce"]) == (key, nonce)
+    assert json.loads(doc["user_data"]) == {"eth_addr": sim.wallet}
+    assert "an array must" in sim.refused("/.well-known/attestation", [None])
+
+
+def test_the_public_route_accepts_an_empty_request(sim):
+    doc = document(sim.request("POST", "/.well-known/attestation", "")[2])
+    assert doc["public_key"] == spki_der(public_key(sim))
+
+
 def test_attestation_in_answers(sim):
     answer = sim.post("/v1/eth/sign", {"message": "x", "include_attestation": True})
     doc = document(base64.b64decode(answer["attestation"]))

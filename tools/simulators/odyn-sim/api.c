@@ -138,8 +138,11 @@ static void handle_post(struct sim *sim, const struct route *route, struct span 
                         struct api_reply *reply) {
     char error[JSON_ERROR_BYTES];
     json_t *body = NULL;
+    const bool is_public = route->handle == api_public_attestation;
+    const bool attests = is_public || route->handle == api_attestation;
+    text = is_public && text.len == 0 ? SPAN_LIT("{}") : text;
     struct rc rc = json_parse_nul(text, SIM_BODY_BYTES_MAX, &body, error);
-    if (rc.err != E_OK || !json_is_object(body)) {
+    if (rc.err != E_OK || !(json_is_object(body) || (attests && json_is_array(body)))) {
         api_text(reply, 400, "the body must be a JSON object %s", error);
     } else {
         route->handle(sim, body, reply);

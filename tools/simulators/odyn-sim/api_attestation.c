@@ -2,11 +2,9 @@
 /* Attestation as Odyn offers it: what it passes to the security module (nsm.h) for each of its endpoints. */
 #include <mbedtls/asn1.h>
 #include <mbedtls/base64.h>
-#include <mbedtls/pk.h>
 
 #include "api.h"
 #include "base/hex.h"
-#include "crypto/mbed.h"
 
 #define SPKI_OF_SECP256K1 \
     "\x30\x56\x30\x10\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x05\x2b\x81\x04\x00\x0a\x03\x42\x00"
@@ -97,18 +95,23 @@ static bool take_base64(const json_t *body, const char *name, struct writer *out
 
 #define SPKI_HEAD_BYTES_MAX 32
 
-/* Odyn puts only the bare key into the document, without its algorithm. */
+/* Odyn copies the key's bits into the document, without their algorithm and without checking them. */
 static bool read_pem(const char *pem, uint8_t buffer[static NSM_KEY_BYTES_MAX], struct span *out) {
-    AUTO(mbedtls_pk_free) mbedtls_pk_context pk = { 0 };
-    mbedtls_pk_init(&pk);
-    if (mbed_key_parse_public(&pk, (struct span){ (const uint8_t *)pem, strlen(pem) + 1 }).err !=
-        E_OK) {
+    static const char begin[] = "-----BEGIN PUBLIC KEY-----";
+    uint8_t spki[NSM_KEY_BYTES_MAX + SPKI_HEAD_BYTES_MAX];
+    size_t spki_len = 0;
+    if (!span_has_prefix(span_str(pem), span_str(begin))) {
         return false;
     }
-    uint8_t spki[NSM_KEY_BYTES_MAX + SPKI_HEAD_BYTES_MAX];
-    const uint8_t *end = spki + sizeof(spki); /* mbedTLS writes backwards. */
-    const int spki_len = mbedtls_pk_write_pubkey_der(&pk, spki, sizeof(spki));
-    uint8_t *at = spki + sizeof(spki) - (spki_len > 0 ? spki_len : 0);
+    const char *text = pem + strlen(begin);
+    const char *text_end = strstr(text, "-----END PUBLIC KEY-----");
+    if (text_end == NULL ||
+        mbedtls_base64_decode(spki, sizeof(spki), &spki_len, (const uint8_t *)text,
+                              (size_t)(text_end - text)) != 0) {
+        return false;
+    }
+    const uint8_t *end = spki + spki_len;
+    uint8_t *at = spki;
     const int sequence = MBEDTLS_ASN1_CONSTRUCTED | MBEDTLS_ASN1_SEQUENCE;
     size_t len = 0;
     size_t algorithm_len = 0;
@@ -153,6 +156,17 @@ static void respond(struct sim *sim, const json_t *body, struct span public_key,
 void api_attestation(struct sim *sim, const json_t *body, struct api_reply *reply) {
     uint8_t buffer[NSM_KEY_BYTES_MAX];
     struct span key = SPAN_EMPTY;
+    /* The runtime's JSON library also reads a structure from an array of its fields. */
+    AUTO(free_json) json_t *named = NULL;
+    if (json_is_array(body)) {
+        if (json_array_size(body) != 3) {
+            api_text(reply, 400, "an array must hold nonce, public_key and user_data");
+            return;
+        }
+        named = json_pack("{s:O,s:O,s:O}", "nonce", json_array_get(body, 0), "public_key",
+                          json_array_get(body, 1), "user_data", json_array_get(body, 2));
+        body = named;
+    }
     const json_t *pem = json_object_get(body, "public_key");
     if (pem != NULL && !json_is_null(pem) &&
         (!json_is_string(pem) || !read_pem(json_string_value(pem), buffer, &key))) {
@@ -162,9 +176,13 @@ void api_attestation(struct sim *sim, const json_t *body, struct api_reply *repl
     respond(sim, body, key, reply);
 }
 
-/* The platform publishes this endpoint. It drops the caller's key, but not the caller's user_data. */
+/* The platform publishes this endpoint. It drops the caller's key only from an object, and keeps user_data. */
 void api_public_attestation(struct sim *sim, const json_t *body, struct api_reply *reply) {
-    respond(sim, body, SPAN_EMPTY, reply);
+    if (json_is_array(body)) {
+        api_attestation(sim, body, reply);
+    } else {
+        respond(sim, body, SPAN_EMPTY, reply);
+    }
     reply->allows_any_origin = true;
 }
 

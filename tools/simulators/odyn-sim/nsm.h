@@ -13,10 +13,10 @@
 #define NSM_CHAIN_COUNT 5 /* Root, region, zone, instance, enclave. */
 
 /* The security module's own limits. */
-#define NSM_NONCE_BYTES_MAX 512
+#define NSM_NONCE_BYTES_MAX 1024
 #define NSM_USER_DATA_BYTES_MAX 512
 #define NSM_KEY_BYTES_MAX 1024
-#define NSM_DOCUMENT_BYTES_MAX 6144
+#define NSM_DOCUMENT_BYTES_MAX 6656
 
 /* What can be wrong with a document. Columns: enum suffix, name in options. */
 #define NSM_FAULT_MAP(X)                                                                         \
