@@ -271,6 +271,7 @@ WRONG = {
     "LOG_LEVEL": ["LOUD"],
     "NODE_HTTP_API": ["maybe"],
     "NODE_REQUIRE_TEE_KEY": ["maybe"],
+    "SERVED_APP_IDS": ["0", ",", "7,", "7 8", "all", str(2**64 - 2), "7," * 128 + "7"],
     "MASTER_SECRET_HEX": ["42", "zz" * 32, "42" * 33],
     "CHAIN_ID": ["0", "x"],
     "NODE_URL": ["not a url"],

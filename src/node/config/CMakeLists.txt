@@ -40,7 +40,7 @@ nova_require(NOVA_KMS_ODYN_URL "http://(127\\.0\\.0\\.1|\\[::1\\]|localhost):[0-
 
 nova_module(config
   SOURCES config.c $<IF:$<BOOL:${NOVA_KMS_PRODUCTION}>,production.c,development.c>
-  MODULES state net identity attestation
+  MODULES state state net identity attestation
   LIBRARIES Uv::Uv)
 if(NOVA_KMS_PRODUCTION)
   target_compile_definitions(config PUBLIC

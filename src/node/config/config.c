@@ -46,6 +46,9 @@ static const struct config_row common_rows[] = {
     { "NODE_REQUIRE_TEE_KEY", CONFIG_FLAG, FIELD(requires_tee_key), "false", 0, 0,
       "Whether an application's TLS connection must prove its enclave key (the registry's "
       "teePubkey) as well as its wallet. A takeover needs it." },
+    { "SERVED_APP_IDS", CONFIG_APPS, FIELD(served), "", 0, 0,
+      "The apps that the node serves. It refuses the instances and owners of other apps, but keeps "
+      "their data. If unset, it serves every app in the registry." },
     { "NODE_URL", CONFIG_URL, FIELD(node_url), "", 0, 0,
       "If set, the node checks that the registry has this URL for it. Otherwise it accepts the "
       "registered URL. For a development node, this is its own URL." },
@@ -272,6 +275,8 @@ static RC parse_row(struct node_config *config, const struct config_row *row, co
         return parse_number(row, text, field);
     case CONFIG_FLAG:
         return parse_flag(text, field);
+    case CONFIG_APPS:
+        return state_served_parse(text, field);
     case CONFIG_LISTEN:
         return config_parse_address(text, field);
     case CONFIG_URL:
@@ -319,6 +324,9 @@ static const char *allowed_text(const struct config_row *row, char text[static A
         return text;
     case CONFIG_FLAG:
         fixed = "true or false";
+        break;
+    case CONFIG_APPS:
+        fixed = STATE_SERVED_ALLOWED;
         break;
     case CONFIG_LISTEN:
         fixed = "ADDRESS:PORT with a numeric address (or localhost) and a port from 0 to 65535";
@@ -612,6 +620,11 @@ static void print_row(const struct node_config *config, const struct config_row 
         break;
     case CONFIG_FLAG:
         (void)fputs(*(const bool *)field ? "true" : "false", out);
+        break;
+    case CONFIG_APPS:
+        for (size_t i = 0; i < config->served.count; i++) {
+            (void)fprintf(out, "%s%" PRIu64, i == 0 ? "" : ",", config->served.ids[i]);
+        }
         break;
     case CONFIG_LISTEN:
         (void)fputs(config_address_text(field, text), out);

@@ -13,6 +13,7 @@
 #include "keys/custodians.h"
 #include "net/proxy.h"
 #include "registry/chain.h"
+#include "state/served.h"
 
 #define CONFIG_URL_BYTES 256
 #define CONFIG_HOST_BYTES 46
@@ -33,6 +34,7 @@ struct node_config {
     struct config_address http_listen;
     bool http_api;
     bool requires_tee_key;
+    struct state_served served;
     uint64_t workers;
     uint64_t connections_max;
     char node_url[CONFIG_URL_BYTES]; /* Empty when not set. */
@@ -89,6 +91,7 @@ struct node_config {
 enum config_type {
     CONFIG_NUMBER,
     CONFIG_FLAG, /* true, false, 1 or 0 */
+    CONFIG_APPS,
     CONFIG_LISTEN,
     CONFIG_URL,
     CONFIG_LEVEL,

@@ -254,12 +254,22 @@ static void look_up(struct session *session) {
     }
 }
 
+/* Decides for connections as for calls, so that an app that is not served cannot occupy connections either. */
+static void decide(const struct session *session, enum auth_role role, struct auth_decision *out) {
+    const struct authority *authority = session->authority;
+    auth_view_decide(authority->view, &session->caller.wallet, role, now_ms(authority), out);
+    if (out->outcome == AUTH_ALLOW &&
+        !state_serves(authority->cfg.served, authority->cfg.kms_app_id, out->app_id)) {
+        out->outcome = AUTH_DENY;
+        out->reason = STATE_NOT_SERVED;
+    }
+}
+
 /* Authorizes a new session, or starts a lookup of its wallet. */
 static void judge(struct session *session) {
     struct authority *authority = session->authority;
     struct auth_decision decision = { 0 };
-    auth_view_decide(authority->view, &session->caller.wallet, AUTH_CALLER, now_ms(authority),
-                     &decision);
+    decide(session, AUTH_CALLER, &decision);
     switch (decision.outcome) {
     case AUTH_ALLOW:
         admit(session, &decision);
@@ -454,7 +464,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
         return false;
     }
     struct auth_decision decision = { 0 };
-    auth_view_decide(authority->view, &session->caller.wallet, role, now_ms(authority), &decision);
+    decide(session, role, &decision);
     switch (decision.outcome) {
     case AUTH_ALLOW:
         return check_same_app(session, &decision, is_recheck, why) &&

@@ -24,7 +24,8 @@ struct authority_cfg {
     struct state_status
         *status; /* Says whether enclave keys are required, and counts connections without one. */
     uint64_t kms_app_id;
-    uint32_t rate_limit_per_minute; /* 0: off. */
+    const struct state_served *served; /* NULL: all apps. */
+    uint32_t rate_limit_per_minute;    /* 0: off. */
     uint32_t refresh_ms;
     uint32_t ttl_ms;
     uint32_t conn_count_max; /* Of the whole server: one worker may hold them all. */

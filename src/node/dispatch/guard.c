@@ -55,11 +55,21 @@ static RC check_state(struct method_call *m) {
     return ERR(UNAVAILABLE);
 }
 
+/* For a call that names its app. The authority asks the same about a call with a certificate. */
+static RC check_served(struct method_call *m) {
+    const struct state_shared *shared = &m->env->shared;
+    if (state_serves(shared->served, shared->kms_app_id, m->caller.app_id)) {
+        return OK;
+    }
+    return FAIL_FOR(&m->why, DENIED, WALLET_NOT_PERMITTED, STATE_NOT_SERVED);
+}
+
 static RC check_row(struct method_call *m, const void *in) {
     const struct method_row *row = m->row;
     TRY(row->admit == NULL ? OK : row->admit(m));
     TRY(check_state(m));
     TRY(row->check == NULL ? OK : row->check(m, in));
+    TRY(check_served(m));
     return method_is_signed(row) ? method_verify(m) : OK;
 }
 
@@ -69,7 +79,9 @@ static void audit_refusal(struct method_call *m) {
     const enum method_caller caller = m->row->caller;
     const char *text = "the request is not permitted";
     enum status_reason reason = REASON_UNSPECIFIED;
-    if (method_is_signed(m->row)) {
+    if (m->why.reason == REASON_WALLET_NOT_PERMITTED) {
+        text = STATE_NOT_SERVED;
+    } else if (method_is_signed(m->row)) {
         text = m->row->signing->refusal != NULL ? m->row->signing->refusal
                                                 : "no valid signature of an owner";
         reason = REASON_SIGNATURE_REFUSED;

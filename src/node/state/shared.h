@@ -10,6 +10,7 @@
 #include "state/durability.h"
 #include "state/readiness.h"
 #include "state/seal.h"
+#include "state/served.h"
 #include "state/store.h"
 
 /* The frame limit between members: the largest possible record plus two full version vectors. */
@@ -31,7 +32,8 @@ struct state_shared {
     const struct state_clock *clock;
     bool is_on_chain; /* False in a development node. */
     uint64_t kms_app_id;
-    uint64_t chain_id; /* This and the next are the domain of statements. */
+    const struct state_served *served; /* NULL: all apps. */
+    uint64_t chain_id;                 /* This and the next are the domain of statements. */
     struct wallet kms_registry;
     struct state_owner *owner;     /* KMSRegistry's. */
     struct wallet kms_generations; /* The contract. Zero: none. */

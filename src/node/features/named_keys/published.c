@@ -47,6 +47,7 @@ static void answer_json(struct http_exchange *x, unsigned code, json_t *json) {
 
 static void answer_error(struct http_exchange *x, const struct status *why) {
     unsigned code = why->code == STATUS_INVALID_ARGUMENT      ? 400
+                    : why->code == STATUS_PERMISSION_DENIED   ? 403
                     : why->code == STATUS_NOT_FOUND           ? 404
                     : why->code == STATUS_FAILED_PRECONDITION ? 409
                                                               : 503;
