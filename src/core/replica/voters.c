@@ -80,6 +80,18 @@ void replica_health(const struct replica *r, struct voters_health *out) {
     voters_health(r->voters, out);
 }
 
+uint64_t replica_others_head_unix_ms(const struct replica *r, uint64_t now_ms) {
+    uint64_t newest_unix_ms = 0;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct member *m = &r->members[i];
+        if (member_is_reachable(r, m, now_ms) && m->peer.said.in_service &&
+            m->peer.said.head_unix_ms > newest_unix_ms) {
+            newest_unix_ms = m->peer.said.head_unix_ms;
+        }
+    }
+    return newest_unix_ms;
+}
+
 void replica_note_alive(struct replica *r, const struct wallet *member, uint64_t at_ms) {
     struct member *m = member_find(r, member);
     if (m != NULL && at_ms > m->peer.alive_ms) {

@@ -35,6 +35,8 @@ void replica_note_handover(struct replica *r, uint32_t voter_idx);
 /* ---- Reports to operators. Nothing here affects a quorum. Times are monotonic. ---- */
 
 void replica_health(const struct replica *r, struct voters_health *out);
+/* Returns the timestamp of the newest block that a reachable member in service has reported; 0 without one. */
+uint64_t replica_others_head_unix_ms(const struct replica *r, uint64_t now_ms);
 /* Records that the member was running at that time. Ignores a wallet that is not listed. */
 void replica_note_alive(struct replica *r, const struct wallet *member, uint64_t at_ms);
 /* Records that this node cannot tell which members run, so that their silence until now proves nothing. */

@@ -9,6 +9,8 @@
 
 /* A result ages from its block's timestamp, and a light client gets a block some seconds later. */
 #define BLOCK_LAG_MS 4000u
+/* Covers the interval of this check, and the calls in flight. */
+#define SEND_AWAY_MS 3000u
 
 static uint64_t lesser(uint64_t a, uint64_t b) {
     return a < b ? a : b;
@@ -41,6 +43,30 @@ static void publish_chain_view(struct node *node) {
         view.failure = stats.failure;
     }
     state_status_set_chain(node->env.status, &view);
+}
+
+/* Once a member's registration has expired here, its pulls are refused, so a write gets no acknowledgement and
+ * its outcome is unknown. A registration may be one refresh older than the view. Callers are sent away before
+ * that, but only if another member is better off: when all have lost the chain, each serves to the end. */
+__attribute__((noinline)) static void steer_callers(struct node *node) {
+    const uint64_t ttl_ms = node->env.cfg->config->registry_cache_ttl_s * 1000;
+    const uint64_t now_ms = clock_mono_ms();
+    struct state_chain_view view;
+    state_status_chain(node->env.status, &view);
+    (void)state_store_lock(node->kv);
+    const uint64_t others_unix_ms = replica_others_head_unix_ms(node->replica, now_ms);
+    state_store_unlock(node->kv, false);
+    const bool is_ending = view.stale_at_ms != 0 && now_ms >= view.stale_at_ms &&
+                           now_ms + node->registry_refresh_ms + SEND_AWAY_MS >= view.expires_at_ms;
+    const bool is_other_fresh =
+        others_unix_ms > node->members->as_of_unix_ms &&
+        others_unix_ms + stale_age_ms(node->registry_refresh_ms, ttl_ms) > node_unix_ms(&node->env);
+    const bool sends_away = is_ending && is_other_fresh;
+    if (atomic_exchange(&node->env.readiness.sends_callers_away, sends_away) != sends_away) {
+        /* Event node.callers: The node starts or stops sending applications to other nodes, because its view of
+         * the chain is about to expire. */
+        LOG(WARN, "node.callers", "sent_away=%s", sends_away ? "yes" : "no");
+    }
 }
 
 /* Silence proves nothing to a node that contacts nobody, or whose own network may be at fault. The old nodes
@@ -77,6 +103,7 @@ __attribute__((noinline)) static void read_degraded(struct node *node, struct st
 void node_watch_condition(struct node *node) {
     struct state_degraded state;
     publish_chain_view(node);
+    steer_callers(node);
     read_degraded(node, &state);
     publish_liveness(node, state.at[DEGRADED_CHAIN_STALE].applies);
     for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {

@@ -446,6 +446,23 @@ static bool check_tee_key(struct session *session, const struct rpc_call *call,
     return false;
 }
 
+static bool check_ready(struct state_readiness *readiness, enum auth_role role, bool is_recheck,
+                        struct status *why) {
+    if (!(is_recheck ? state_readiness_allows(readiness) : state_readiness_admits(readiness))) {
+        if (state_readiness_reason(readiness, why)) {
+            status_set(why, STATUS_UNAVAILABLE,
+                       "the node was not in service a moment ago; try again");
+        }
+        return false;
+    }
+    if (role == AUTH_CALLER && !is_recheck && atomic_load(&readiness->sends_callers_away)) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "this node's view of the chain is about to expire; use another node");
+        return false;
+    }
+    return true;
+}
+
 static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct status *why,
                      uint32_t *retry_after_ms) {
     struct authority *authority = ctx;
@@ -453,13 +470,8 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
     const struct method_row *row = rpc_call_rule(call);
     bool is_peer_call = row->caller == METHOD_BY_MEMBER;
     enum auth_role role = is_peer_call ? AUTH_PEER : AUTH_CALLER;
-    bool may_go_on = is_recheck ? state_readiness_allows(authority->cfg.readiness)
-                                : state_readiness_admits(authority->cfg.readiness);
-    if (row->states != METHOD_WHILE_ALWAYS && !may_go_on) {
-        if (state_readiness_reason(authority->cfg.readiness, why)) {
-            status_set(why, STATUS_UNAVAILABLE,
-                       "the node was not in service a moment ago; try again");
-        }
+    if (row->states != METHOD_WHILE_ALWAYS &&
+        !check_ready(authority->cfg.readiness, role, is_recheck, why)) {
         why->reason = REASON_NOT_READY;
         return false;
     }

@@ -43,6 +43,9 @@ struct dispatch_worker {
     struct keys_named *named;     /* NULL if the worker does not serve KeyService. */
     struct dispatch_turns *turns; /* NULL: slow work runs at once. */
     struct dispatch_lease lease;
+    /* A QUORUM write that had to wait, and since when (monotonic; 0: none). It is replaced once it has its quorum. */
+    struct store_stamp awaited_write;
+    uint64_t awaited_at_ms;
     struct audit_counter *counter;  /* NULL: calls are not audited. */
     void (*ask_members)(void *ctx); /* See struct dispatch_runner_cfg. */
     void *ctx;

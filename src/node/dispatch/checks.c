@@ -4,7 +4,9 @@
 
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/text.h"
+#include "replica/voters.h"
 
 /* Reserved for the key that encrypts stored values. */
 #define RESERVED_PATH "data_key"
@@ -108,10 +110,46 @@ static uint32_t other_count(const struct state_shared *shared) {
     return count;
 }
 
-/* The message goes to the client; operators find the same one in /status. */
-static bool check_quorum(const struct state_shared *shared, struct status *why) {
-    (void)state_store_lock(shared->kv);
-    bool can = replica_can_agree(shared->replica, why);
+/* Longer than a reconnection takes, so that writes still wait through one. */
+#define UNACKNOWLEDGED_MS 2000u
+
+static bool is_still_awaited(const struct dispatch_worker *worker, const struct store *store) {
+    return worker->awaited_at_ms != 0 && store_covers(store, &worker->awaited_write) &&
+           !replica_has_quorum(worker->shared->replica, &worker->awaited_write);
+}
+
+void dispatch_note_awaited(struct dispatch_worker *worker, const struct store *store,
+                           const struct store_stamp *stamp) {
+    if (!is_still_awaited(worker, store)) {
+        worker->awaited_write = *stamp;
+        worker->awaited_at_ms = clock_mono_ms();
+    }
+}
+
+/* Failed pulls alone do not show that a write would fail, because members acknowledge over their own connections.
+ * But they acknowledge in order, so no write succeeds before an earlier one. The caller holds the store's lock. */
+static bool check_acknowledged(const struct dispatch_worker *worker, const struct store *store,
+                               struct status *why) {
+    if (clock_mono_ms() - worker->awaited_at_ms < UNACKNOWLEDGED_MS ||
+        !is_still_awaited(worker, store)) {
+        return true;
+    }
+    struct voters_health health;
+    replica_health(worker->shared->replica, &health);
+    if (!health.can_write) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "only %" PRIu32 " of %" PRIu32
+                   " voters respond, and an earlier write is still unacknowledged",
+                   health.working_count, health.count);
+    }
+    return health.can_write;
+}
+
+/* The message goes to the client; operators find the cause in /status. */
+static bool check_quorum(const struct dispatch_worker *worker, struct status *why) {
+    const struct state_shared *shared = worker->shared;
+    const struct store *store = state_store_lock(shared->kv);
+    bool can = replica_can_agree(shared->replica, why) && check_acknowledged(worker, store, why);
     state_store_unlock(shared->kv, false);
     if (!can) {
         status_lead(why, "durability: QUORUM cannot be met here: ");
@@ -119,15 +157,15 @@ static bool check_quorum(const struct state_shared *shared, struct status *why) 
     return can;
 }
 
-bool dispatch_check_durability(const struct state_shared *shared,
+bool dispatch_check_durability(const struct dispatch_worker *worker,
                                Novakms__V1__Durability durability, struct status *why) {
     switch ((int)durability) { /* Any number arrives, so this is no switch over the enum. */
     case NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL:
         return true;
     case NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM: /* One member is its own majority. */
-        return check_quorum(shared, why);
+        return check_quorum(worker, why);
     case NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER:
-        if (other_count(shared) > 0) {
+        if (other_count(worker->shared) > 0) {
             return true;
         }
         status_set(why, STATUS_FAILED_PRECONDITION,

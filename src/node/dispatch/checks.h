@@ -27,7 +27,7 @@ bool dispatch_check_key(struct span key, struct status *why);
 bool dispatch_check_value(struct span value, uint64_t value_bytes_max, struct status *why);
 bool dispatch_check_ttl(uint64_t ttl_ms, struct status *why);
 /* Checks that the durability is a known value, and that the cluster has enough members for it. */
-bool dispatch_check_durability(const struct state_shared *shared,
+bool dispatch_check_durability(const struct dispatch_worker *worker,
                                Novakms__V1__Durability durability, struct status *why);
 /* 1 to DISPATCH_BATCH_COUNT_MAX. */
 bool dispatch_check_batch(const char *field, size_t count, struct status *why);
@@ -40,3 +40,8 @@ struct dispatch_stamp_cfg {
 bool dispatch_check_stamp(const char *field, const Novakms__V1__Stamp *stamp,
                           const struct dispatch_stamp_cfg *cfg, struct store_stamp *out,
                           struct status *why);
+
+/* Notes that a QUORUM write waits for acknowledgements, for dispatch_check_durability. The caller holds the
+ * store's lock. */
+void dispatch_note_awaited(struct dispatch_worker *worker, const struct store *store,
+                           const struct store_stamp *stamp);

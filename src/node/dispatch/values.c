@@ -273,6 +273,9 @@ enum dispatch_outcome dispatch_settle(struct dispatch_worker *worker, struct dis
     }
     const struct store *store = state_store_lock(shared->kv);
     bool is_met = state_is_durable(shared->replica, store, written, &written->ack_count);
+    if (!is_met && written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM) {
+        dispatch_note_awaited(worker, store, &written->stamp);
+    }
     state_store_unlock(shared->kv, false);
     if (is_met) {
         return DISPATCH_ANSWERED;

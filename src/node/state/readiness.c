@@ -14,6 +14,7 @@ void state_readiness_init(struct state_readiness *readiness) {
     atomic_init(&readiness->closed, 1U << READINESS_CHECK_STARTING);
     atomic_init(&readiness->standing, 0);
     atomic_init(&readiness->is_handing_over, false);
+    atomic_init(&readiness->sends_callers_away, false);
     text_copy("the node is starting", readiness->reasons[READINESS_CHECK_STARTING],
               STATUS_TEXT_BYTES);
 }

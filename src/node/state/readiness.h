@@ -34,6 +34,9 @@ struct state_readiness {
     pthread_mutex_t mutex;
     atomic_uint closed; /* Bit n is set if check n fails. */
     atomic_bool is_handing_over;
+    /* New calls of applications are refused, because the node's view of the chain is about to expire and another
+     * member's is fresh. Calls in flight, replication and backups continue. */
+    atomic_bool sends_callers_away;
     atomic_uint standing; /* The STANDING_ bits of state/stranded.h. */
     char reasons[READINESS_CHECK_COUNT][STATUS_TEXT_BYTES];
 };

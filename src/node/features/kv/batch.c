@@ -214,7 +214,7 @@ enum dispatch_outcome kv_batch_put(struct dispatch_worker *worker, struct dispat
     if (call->written.kept == NULL) {
         if (!dispatch_check_batch("entries", in->n_entries, &call->why) ||
             !dispatch_check_call(worker, call, in->seen, in->wrote) ||
-            !dispatch_check_durability(worker->shared, in->durability, &call->why)) {
+            !dispatch_check_durability(worker, in->durability, &call->why)) {
             return DISPATCH_FAILED;
         }
         if (!dispatch_has_caught_up(worker, call)) {

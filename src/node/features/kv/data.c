@@ -15,7 +15,7 @@ static bool check_put(const struct dispatch_worker *worker, struct dispatch_call
            dispatch_check_value(dispatch_span(in->value), worker->shared->value_bytes_max, why) &&
            dispatch_check_ttl(in->ttl_ms, why) &&
            dispatch_check_call(worker, call, in->seen, in->wrote) &&
-           dispatch_check_durability(worker->shared, in->durability, why);
+           dispatch_check_durability(worker, in->durability, why);
 }
 
 static enum dispatch_outcome put_now(struct dispatch_worker *worker, struct dispatch_call *call,
@@ -74,7 +74,7 @@ static enum dispatch_outcome delete_now(struct dispatch_worker *worker, struct d
     }
     if (!dispatch_check_key(dispatch_span(in->key), &call->why) ||
         !dispatch_check_call(worker, call, in->seen, in->wrote) ||
-        !dispatch_check_durability(worker->shared, in->durability, &call->why)) {
+        !dispatch_check_durability(worker, in->durability, &call->why)) {
         return DISPATCH_FAILED;
     }
     if (!dispatch_has_caught_up(worker, call)) {

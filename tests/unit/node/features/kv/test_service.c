@@ -260,7 +260,7 @@ static void test_durability(void **state) {
     fixture_open(&f);
     fixture_set_members(&f, row->other_count);
     bool good =
-        dispatch_check_durability(&f.shared, (Novakms__V1__Durability)row->durability, &why);
+        dispatch_check_durability(&f.worker, (Novakms__V1__Durability)row->durability, &why);
     assert_int_equal(good ? STATUS_OK : why.code, row->want);
     if (!good) {
         assert_memory_equal(why.text, "durability: ", 12);
