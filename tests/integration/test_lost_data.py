@@ -202,7 +202,7 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
                 kms.call("Put", key=b"key-99", value=b"another wallet", only_new=True)
 
         ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
-        new.eventually("the data is back", lambda: contents(cluster, new) == values)
+        assert contents(cluster, new) == values
         app_key = tmp_path / "app.key"
         app_key.touch(0o600)
         app_key.write_text(cluster.caller.key.hex())
@@ -301,8 +301,8 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
                 custodian.give(new)
             new.await_ready()
             ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
-            new.eventually("the backup is served", lambda: contents(cluster, new) == dict.fromkeys(
-                (b"same", b"changed", b"deleted", b"deleted_today"), b"backup"))
+            assert contents(cluster, new) == dict.fromkeys(
+                (b"same", b"changed", b"deleted", b"deleted_today"), b"backup")
             with new.connect_known(cluster.caller) as kms:
                 kms.call("Put", key=b"after", value=b"the restore", durability=QUORUM)
 

@@ -192,7 +192,8 @@ static void warn_of_typos(void) {
 }
 
 /* Reports all errors in the flags and the environment. */
-static bool load_config(struct command *command, struct node_config *config) {
+__attribute__((noinline)) static bool load_config(struct command *command,
+                                                  struct node_config *config) {
     char errors[CONFIG_ERRORS_BYTES];
     warn_of_typos();
     bool good = check_address("--rpc", &command->rpc);

@@ -51,15 +51,16 @@ static void publish_chain_view(struct node *node) {
 __attribute__((noinline)) static void steer_callers(struct node *node) {
     const uint64_t ttl_ms = node->env.cfg->config->registry_cache_ttl_s * 1000;
     const uint64_t now_ms = clock_mono_ms();
+    const uint64_t margin_ms = node->registry_refresh_ms + SEND_AWAY_MS;
     struct state_chain_view view;
     state_status_chain(node->env.status, &view);
     (void)state_store_lock(node->kv);
     const uint64_t others_unix_ms = replica_others_head_unix_ms(node->replica, now_ms);
     state_store_unlock(node->kv, false);
     const bool is_ending = view.stale_at_ms != 0 && now_ms >= view.stale_at_ms &&
-                           now_ms + node->registry_refresh_ms + SEND_AWAY_MS >= view.expires_at_ms;
+                           now_ms + margin_ms >= view.expires_at_ms;
     const bool is_other_fresh =
-        others_unix_ms > node->members->as_of_unix_ms &&
+        others_unix_ms > node->members->as_of_unix_ms + margin_ms &&
         others_unix_ms + stale_age_ms(node->registry_refresh_ms, ttl_ms) > node_unix_ms(&node->env);
     const bool sends_away = is_ending && is_other_fresh;
     if (atomic_exchange(&node->env.readiness.sends_callers_away, sends_away) != sends_away) {

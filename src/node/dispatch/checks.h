@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates the fields of requests. Each check returns true, or returns false and sets *why to a
- * status code and a message that names the field and its allowed values. Any thread. */
+ * status code and a message that names the field and its allowed values. Any thread, except that a
+ * function with a worker runs on that worker's thread. */
 #pragma once
 
 #include "dispatch/call.h"

@@ -132,7 +132,7 @@ static void test_value(void **state) {
     const struct value_row *row = *state;
     const char *pairs[] = { row->variable, row->value, NULL };
     struct node_config config = { 0 };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     struct rc rc = config_load(&config, 0, get_pair, pairs, errors);
     assert_string_equal(errors, row->error == NULL ? "" : row->error);
     assert_err_equal(rc, row->error == NULL ? E_OK : E_BAD_CONFIG);
@@ -150,7 +150,7 @@ static const char *get_wrong(void *ctx, const char *name) {
 static void test_all_wrong_at_once(void **state) {
     (void)state;
     struct node_config config = { 0 };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     assert_err(config_load(&config, 0, get_wrong, NULL, errors), BAD_CONFIG);
     const struct config_rows tables[] = { config_rows(), config_build_rows() };
     const char *at = errors;
@@ -174,7 +174,7 @@ static void test_defaults(void **state) {
     (void)state;
     struct node_config config = { 0 };
     const char *none[] = { NULL };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     assert_ok(config_load(&config, 0, get_pair, none, errors));
     assert_in_range(config.workers, 1, 8);
     assert_int_equal(config.tick_s, 60);
@@ -209,7 +209,7 @@ static void test_confirmation_time(void **state) {
     };
     for (size_t i = 0; i < TEST_ROWS(rows); i++) {
         struct node_config config = { 0 };
-        char errors[CONFIG_ERRORS_BYTES];
+        static char errors[CONFIG_ERRORS_BYTES];
         assert_ok(config_load(&config, 0, get_pair, rows[i].pairs, errors));
         assert_int_equal(config_chain(&config, NULL).confirmation_s, rows[i].want_s);
     }
@@ -237,7 +237,7 @@ static void test_store_fits_memory(void **state) {
     for (size_t i = 0; i < TEST_ROWS(cases); i++) {
         struct node_config config = { 0 };
         const char *pairs[] = { "MAX_STORE_BYTES", cases[i].value, NULL };
-        char errors[CONFIG_ERRORS_BYTES];
+        static char errors[CONFIG_ERRORS_BYTES];
         assert_ok(config_load(&config, 0, get_pair, pairs, errors));
         config_fit_memory(&config, cases[i].memory_mib * mib);
         assert_int_equal(config.store_bytes_max, cases[i].want_mib * mib);
@@ -282,7 +282,7 @@ static char *printed(void (*print)(const struct node_config *config, FILE *out),
 static void test_proxy(void **state) {
     (void)state;
     struct node_config config = { 0 };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     const char *both[] = { "https_proxy", "http://user:word@low:1",
                            "HTTPS_PROXY", "http://up:1",
                            "no_proxy",    "low.example",
@@ -314,7 +314,7 @@ static void test_proxy(void **state) {
 static void test_keys_in_urls_are_not_printed(void **state) {
     (void)state;
     struct node_config config = { 0 };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     const char *pairs[] = { "NODE_URL", "https://kms.example/node", "HELIOS_RPC_URL",
                             "http://127.0.0.1:8545/v2/s3cret", NULL };
     assert_ok(config_load(&config, 0, get_pair, pairs, errors));
@@ -462,7 +462,7 @@ static void test_secret_is_never_printed(void **state) {
     static const char secret[] = "000102030405060708090a0b0c0d0e0f000102030405060708090a0b0c0d0e0f";
     const char *pairs[] = { "MASTER_SECRET_HEX", secret, NULL };
     struct node_config config = { 0 };
-    char errors[CONFIG_ERRORS_BYTES];
+    static char errors[CONFIG_ERRORS_BYTES];
     assert_ok(config_load(&config, 0, get_pair, pairs, errors));
     assert_true(config.has_master_secret);
     assert_int_equal(config.master_secret[31], 15);
