@@ -1591,6 +1591,119 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsOdynUnreachable",instance="a"}', value: 1 }
 
+  - name: NovaKmsChainHalted
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="a",cause="chain_halted"}'
+        values: "0x6 1x50"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 90s
+        exp_samples:
+          - { labels: '{alertname="NovaKmsChainHalted",instance="a"}', value: 1 }
+
+  - name: NovaKmsChainSourceFailing
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s1"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s2"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s3"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s4"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s5"}'
+        values: "1x30 0x100"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s1"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s2"}'
+        values: "1x50 0x2 1x80"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s3"}'
+        values: "1x30 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsChainSourceFailing",instance="a"}', value: 1 }
+          - { labels: '{alertname="NovaKmsChainSourceFailing",instance="b"}', value: 1 }
+
+  - name: NovaKmsChainSourceDisagrees
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_disagreements_total{job="nova-kms",instance="a",source="s1"}'
+        values: "0x6 1x124"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsChainSourceDisagrees",instance="a"}', value: 1 }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: []
+
+  - name: NovaKmsNoSpareChainSource
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s1"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s2"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="a",source="s3"}'
+        values: "1x30 0x100"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s1"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s2"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s3"}'
+        values: "1x130"
+      - series: 'nova_kms_chain_source_up{job="nova-kms",instance="b",source="s4"}'
+        values: "1x30 0x100"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsChainSourceFailing",instance="a"}', value: 1 }
+          - { labels: '{alertname="NovaKmsChainSourceFailing",instance="b"}', value: 1 }
+          - { labels: '{alertname="NovaKmsNoSpareChainSource",instance="a"}', value: 1 }
+          - { labels: '{alertname="NovaKmsNoSpareChainSource",instance="b"}', value: 1 }
+
   - name: failing_signatures_among_many_derivations
     interval: 10s
     input_series:

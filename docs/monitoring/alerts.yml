@@ -340,6 +340,43 @@ groups:
           summary: "The view of the chain on {{ $labels.instance }} is about to expire"
           description: "Every call then fails. Take a backup now. degraded in its /status has the error."
           runbook: docs/operators/runbooks/slow-light-client.md
+      - alert: NovaKmsChainHalted
+        expr: nova_kms_degraded{cause="chain_halted"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The chain has halted, and {{ $labels.instance }} serves for a limited time"
+          description: "Every call fails after CHAIN_HALT_SECONDS. Take a backup now, and restart nothing."
+          runbook: docs/operators/runbooks/chain-halted.md
+      # The average also catches a source that is throttled, and so fails only some reads.
+      - alert: NovaKmsChainSourceFailing
+        expr: avg_over_time(nova_kms_chain_source_up[5m]) < 0.75 and nova_kms_chain_source_up
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The chain source {{ $labels.source }} fails or lags on {{ $labels.instance }}"
+          description: "novakmsctl doctor shows the error."
+          runbook: docs/operators/runbooks/chain-source-failed.md
+      - alert: NovaKmsChainSourceDisagrees
+        expr: increase(nova_kms_chain_source_disagreements_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The chain source {{ $labels.source }} has contradicted the majority on {{ $labels.instance }}"
+          description: "It was outvoted. Unless the chain was reorganized, replace it."
+          runbook: docs/operators/runbooks/chain-source-failed.md
+      - alert: NovaKmsNoSpareChainSource
+        expr: >-
+          sum without (source) (nova_kms_chain_source_up)
+          <= floor(count without (source) (nova_kms_chain_source_up) / 2) + 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no spare chain source"
+          description: "Without a majority, every call fails and no upgrade is possible. Replace the failed source now."
+          runbook: docs/operators/runbooks/chain-source-failed.md
       - alert: NovaKmsRegistryUnreadable
         expr: increase(nova_kms_registry_failed_reads_total[5m]) > 5
         for: 1m

@@ -53,6 +53,8 @@ def series(node):
         if sample := re.match(r"(nova_kms_\w+)(?:\{(.*)\})? \S+$", line):
             found.setdefault(sample[1], []).append(
                 dict(re.findall(r'(\w+)="([^"]*)"', sample[2] or "")))
+        elif declared := re.match(r"# TYPE (nova_kms_chain_source_\w+)", line):
+            found[declared[1]] = []  # This node has no sources. test_cli_sources sees the samples.
     return found
 
 
