@@ -60,7 +60,8 @@ OPTIONS = {
     "nodes": f"{CALLER}",
     "verify": f"{NODES} at document image save",
     "identity": "",
-    "cluster init": "rpc-url kms-registry kms-generations chain-id registry kms-app-id timeout",
+    "cluster init": "rpc-url kms-registry kms-generations chain-id registry kms-app-id timeout "
+                    "chain-sources chain-ca",
     "certificate": f"{CALLER} lifetime out",
     "backup": f"{CALLER} {SIGNING} check hash permission salvage unproven until",
     "restore": f"{CALLER} {SIGNING} app-id key-format nonce prefix salvage until yes",

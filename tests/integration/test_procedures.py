@@ -18,6 +18,7 @@ import pytest
 from harness import BUILD, DEADLINE_S, ROOT, eventually, plain_environment
 import devnet_env
 import devnet_safe
+from chain_sources import Sources
 from devnet_chain import ADMIN_KEY, CONTRACTS, KMS_APP_ID, Chain, deployed_addresses
 from devnet_custody import FIRST_LIST, HOMES
 from lifecycle_net import SETTINGS, EagerChain, LightDevnet
@@ -159,6 +160,20 @@ class Reader(LightDevnet):
     def as_app(self, words: str) -> str:
         return self.run(f"novakmsctl {words} --identity {self.dir}/sample.key")
 
+    def configure_build(self) -> None:
+        custodians, cas = "src/node/keys/custodians.txt", "src/node/config/chain-sources.pem"
+        for name in "Dockerfile", custodians, cas:
+            (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, self.dir / name)
+        chain: Any = argparse.Namespace(url=self.state["rpc_url"])
+        with Sources(chain) as sources:
+            self.values["SOURCES"] = f"{sources.urls} --chain-ca {sources.ca_file}"
+            self.chain.rpc("evm_mine")  # The sequencer has not started, and the head must be fresh.
+            self.type()
+            assert sources.ca_file.read_text() in (self.dir / cas).read_text()
+        assert f"CHAIN_SOURCES={sources.urls}\n" in (self.dir / "Dockerfile").read_text()
+        assert (self.dir / custodians).read_text().startswith("approval on\n")
+
     def deploy_kms(self, has_generations: bool, has_safe: bool) -> None:
         (self.dir / "contracts").symlink_to(CONTRACTS)
         self.state["safe"] = devnet_safe.deploy(self.state["rpc_url"], self.dir)
@@ -168,7 +183,8 @@ class Reader(LightDevnet):
         assert f" RPC_URL={self.safe.url} " in self.exports
         for field, name in ("kms_registry", "0xKMS_REGISTRY"), ("kms_generations", "0xGENERATIONS"):
             self.state[field] = self.values[name] = deployed_addresses(self.type())[0]
-        assert "approval on" in self.type(2)
+        self.configure_build()
+        self.type()
         data, = re.findall(r"the data `(\w+)`", (ROOT / "docs/operators/deployment.md").read_text())
         self.safe.execute({"to": self.state["kms_registry"], "value": "0", "data": data})
         self.impersonate(self.safe.address)

@@ -357,6 +357,14 @@ struct novakms_degradation {
     const char *detail, *fails, *action; /* Sentences for people. */
 };
 
+/* An RPC server from which a node reads the chain. */
+struct novakms_chain_source {
+    const char *host;
+    const char *state;   /* "ok", "unknown", "failing", "behind" or "disagrees"; more may follow. */
+    const char *detail;  /* What is wrong, for people. */
+    uint64_t head_block; /* The newest block that it has reported, or 0. */
+};
+
 struct novakms_key_info;
 struct novakms_secret_info;
 struct novakms_statement;
@@ -416,7 +424,9 @@ struct novakms_result {
     const struct novakms_degradation *degraded; /* status. */
     size_t degraded_count;
     uint32_t reason; /* After a failure: an enum novakms_reason of <novakms/v1/reasons.h>, or 0. */
-    const struct novakms_schnorr_key *schnorr_key; /* sign_schnorr, get_schnorr_key. */
+    const struct novakms_schnorr_key *schnorr_key;    /* sign_schnorr, get_schnorr_key. */
+    const struct novakms_chain_source *chain_sources; /* status: none if the node reads Helios. */
+    size_t chain_source_count;
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any thread. */

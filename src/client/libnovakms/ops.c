@@ -494,6 +494,27 @@ static bool take_degraded(struct client_result *r, const Novakms__V1__GetStatusR
     return true;
 }
 
+static bool take_sources(struct client_result *r, const Novakms__V1__GetStatusResponse *m) {
+    if (m->n_chain_sources == 0) {
+        return true;
+    }
+    struct novakms_chain_source *list = client_result_array(r, m->n_chain_sources, sizeof(*list));
+    if (list == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_chain_sources; i++) {
+        list[i].head_block = m->chain_sources[i]->head_block;
+        if (!client_result_text(r, &list[i].host, m->chain_sources[i]->host) ||
+            !client_result_text(r, &list[i].state, m->chain_sources[i]->state) ||
+            !client_result_text(r, &list[i].detail, m->chain_sources[i]->detail)) {
+            return false;
+        }
+    }
+    r->public.chain_sources = list;
+    r->public.chain_source_count = m->n_chain_sources;
+    return true;
+}
+
 static bool read_status(struct client_result *r, const ProtobufCMessage *in,
                         struct novakms_stamp *highest) {
     (void)highest;
@@ -514,7 +535,7 @@ static bool read_status(struct client_result *r, const ProtobufCMessage *in,
     return client_result_text(r, &n->reason, m->reason) &&
            client_result_text(r, &n->version, m->version) &&
            take(r, &n->master_secret_hash, m->master_secret_hash) && take_signers(r, m) &&
-           take_degraded(r, m) &&
+           take_degraded(r, m) && take_sources(r, m) &&
            (m->statement_signer.len != NOVAKMS_WALLET_BYTES ||
             take(r, &r->public.statement_signer, m->statement_signer));
 }

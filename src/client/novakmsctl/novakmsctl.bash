@@ -42,8 +42,10 @@ _novakmsctl_values() {
     *' --attestation-root') echo '' ;;
     *' --backup') echo '' ;;
     *' --before') echo '' ;;
+    *' --chain-ca') echo 'FILE' ;;
     *' --chain-id') echo '' ;;
     *' --chain-rpc') echo '' ;;
+    *' --chain-sources') echo '' ;;
     *' --cluster') echo 'FILE' ;;
     *' --confirm-generation') echo '' ;;
     *' --context') echo '' ;;

@@ -312,6 +312,7 @@ static RC init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct statu
     TRY(init_servers(rpc, text_setting(cfg->url), why));
     const struct http_client_cfg http = { .protocols = "http,https",
                                           .connect_timeout_ms = cfg->connect_timeout_ms,
+                                          .ca_pem = cfg->ca_pem,
                                           .stop = cfg->stop };
     TRY(http_client_init(&rpc->http, &http));
     *out = rpc;

@@ -25,6 +25,7 @@ struct jsonrpc_cfg {
     /* One or more servers (rpc_urls.h), in order of preference. Copied. Messages show only hosts
      * and ports, because RPC URLs often contain API keys. */
     const char *url;
+    struct span ca_pem; /* If not empty, the only CA certificates to trust. Borrowed. */
     uint32_t connect_timeout_ms;
     uint32_t timeout_ms;        /* For one attempt, from connecting to the last byte. */
     uint32_t total_ms;          /* For one jsonrpc_send, including retries. */

@@ -69,7 +69,7 @@ def chain_outage(site: Site) -> None:
     cut_chain(site)
     problem = doctor.expect(site, "nodes-stranded", site.nodes)
     backup.save(site, problem)
-    problem.advises("fix the light client's upstream servers")
+    problem.advises("fix the chain sources or Helios's servers")
     site.net.order(site.net.state["provider"], "heal")
     site.await_voters()
     doctor.finish(site, problem.advises("run `(recover)`").groups())

@@ -541,3 +541,27 @@ json_t *ctl_json_add_degradation(json_t *array, const struct novakms_degradation
     }
     return array;
 }
+
+void ctl_print_source(const char *lead, struct novakms_chain_source source) {
+    printf("%s", lead);
+    ctl_print_text(stdout, source.host);
+    printf("  ");
+    ctl_print_text(stdout, source.state);
+    if (source.head_block != 0) {
+        printf(", at block %" PRIu64, source.head_block);
+    }
+    printf("%s", source.detail[0] == '\0' ? "" : ": ");
+    ctl_print_text(stdout, source.detail);
+    printf("\n");
+}
+
+json_t *ctl_json_add_source(json_t *array, struct novakms_chain_source source) {
+    json_t *item = json_pack("{s:o,s:o,s:o,s:o}", "host", ctl_json_text(source.host), "state",
+                             ctl_json_text(source.state), "detail", ctl_json_text(source.detail),
+                             "head_block", ctl_json_u64(source.head_block));
+    if (json_array_append_new(array, item) != 0) {
+        json_decref(array);
+        return NULL;
+    }
+    return array;
+}

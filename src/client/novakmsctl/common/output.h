@@ -97,3 +97,7 @@ enum ctl_exit ctl_finish(enum ctl_exit code);
 void ctl_print_degradation(const char *lead, const struct novakms_degradation *d);
 /* Appends to a JSON array, and returns it. Without memory, frees the array and returns NULL. Accepts NULL. */
 json_t *ctl_json_add_degradation(json_t *array, const struct novakms_degradation *d);
+/* Prints one line: `lead`, and a node's report on a chain source. */
+void ctl_print_source(const char *lead, struct novakms_chain_source source);
+/* Like ctl_json_add_degradation. */
+json_t *ctl_json_add_source(json_t *array, struct novakms_chain_source source);

@@ -80,6 +80,17 @@ static void build(const char *versions, const char *instances) {
     }
 }
 
+/* Each letter is a chain source: ok, unknown or failing. */
+static void set_sources(struct ctl_instance *node, const char *states) {
+    for (const char *c = states; *c != '\0'; c++) {
+        struct ctl_source *source = &node->sources[node->source_count++];
+        text_copy(*c == 'o'   ? "ok"
+                  : *c == 'u' ? "unknown"
+                              : "failing",
+                  source->state, sizeof(source->state));
+    }
+}
+
 /* Defines a change to a row's survey, which is applied for each node. */
 #define CHANGE(name, statement)                \
     static void name(struct ctl_instance *n) { \
@@ -124,6 +135,12 @@ CHANGE(third_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->id == 3 ? CTL_FA
 CHANGE(old_release, survey.ignores[TOPIC_ATTESTATION_MISSING] = true;
        ctl_note_attestation(&survey, n->id - 1, TOPIC_ATTESTATION_MISSING, false))
 CHANGE(any_code, survey.ignores[TOPIC_ATTESTATION_FAILED] = true; old_release(n))
+CHANGE(all_sources, set_sources(n, "ooo"))
+CHANGE(four_of_five, set_sources(n, "oofoo"))
+CHANGE(three_of_four, set_sources(n, "ooof"))
+CHANGE(silent_source, set_sources(n, n->id == 2 ? "ouo" : "ooo"))
+CHANGE(first_list_bad, set_sources(n, n->version_id == 1 ? "oof" : "ooo"))
+CHANGE(no_spare_accepted, three_of_four(n); survey.ignores[TOPIC_NO_SPARE_SOURCE] = true)
 CHANGE(early, n->refuses_export = true)
 CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
 CHANGE(former, n->verdicts[TOPIC_FORMER_SECRET] = CTL_FAILS)
@@ -184,6 +201,16 @@ static struct row {
     { DOCTOR, "E", "1W 1W 1W 1W", three_voters, "voters-unsettled" },
     { DOCTOR, "E", "1W 1W 1W 1W", forged, "attestation-failed" },
 
+    /* Chain sources. */
+    { DOCTOR, "E", "1W 1W 1W", all_sources, "" },
+    { DOCTOR, "E", "1W 1W 1W", four_of_five, "source-failed" },
+    { DOCTOR, "E", "1W 1W 1W", three_of_four, "no-spare-source source-failed" },
+    { DOCTOR, "E", "1W 1W 1W", silent_source, "no-spare-source" },
+    { TO_2, "EE", "1W 1W 1W", first_list_bad, "deploy anchor" },
+    { TO_2, "EE", SIX, first_list_bad, "stop stop:1 stop:2" },
+    { TO_1, "EE", SIX, first_list_bad, "no-spare-source backup" },
+    { TO_2, "EE", SIX, no_spare_accepted, "stop stop:1 stop:2" },
+    { RECOVER, "E", "1W 1W 1W", first_list_bad, "done backup doctor" },
     /* What is owed. */
     { DOCTOR, "E", "1W 1W 1W", outdated, "custodian-not-ready custodian-not-synced" },
     { DOCTOR, "E", "1W 1W 1W", departed, "rotation-due" },

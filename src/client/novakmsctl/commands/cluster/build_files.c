@@ -14,6 +14,7 @@
 #define DOCKERFILE "Dockerfile"
 #define CUSTODIANS "src/node/keys/custodians.txt"
 #define REGISTRY_START "ARG NOVA_KMS_REGISTRY="
+#define SOURCES_START "ARG NOVA_KMS_CHAIN_SOURCES="
 #define FILE_BYTES_MAX ((size_t)64 * 1024)
 /* The Dockerfile's lines as released, which nobody has chosen. */
 #define RELEASED_ARGUMENTS                                                                  \
@@ -167,4 +168,59 @@ enum ctl_build ctl_build_configure(const char *arguments, bool is_new) {
         is_first ? "the trust roots and a new cluster's settings" : "the trust roots";
     return (!is_first || require_approval()) && store(DOCKERFILE, &d, what) ? CTL_BUILD_CONFIGURED
                                                                             : CTL_BUILD_FAILED;
+}
+
+/* ---- Chain sources ---- */
+
+static struct span value_of(struct span line) {
+    const size_t len = start_of(line).len;
+    return (struct span){ line.ptr + len, line.len - len };
+}
+
+static RC replace_sources(struct document *d, const struct sources_list *list) {
+    uint8_t bytes[SOURCES_COUNT_MAX * sizeof(list->at[0].url)];
+    struct writer urls = { bytes, 0, sizeof(bytes) };
+    struct span line = SPAN_EMPTY;
+    ENSURE(find_lines(d->text, SPAN_LIT(SOURCES_START), &line) == 1, NOT_FOUND);
+    ENSURE(line.ptr[line.len - 1] != '\\', MALFORMED); /* The value continues on the next line. */
+    for (size_t i = 0; i < list->count; i++) {
+        TRY(write_span(&urls, span_str(i == 0 ? "" : ",")));
+        TRY(write_span(&urls, span_str(list->at[i].url)));
+    }
+    return splice(d, value_of(line), writer_span(&urls));
+}
+
+bool ctl_build_set_sources(const struct wallet *kms_registry, const struct ctl_sources *sources) {
+    static struct document d;
+    struct span line = SPAN_EMPTY;
+    char address[WALLET_TEXT_BYTES];
+    (void)wallet_format(kms_registry, address);
+    if (!load(DOCKERFILE, &d) || find_lines(d.text, SPAN_LIT(REGISTRY_START), &line) != 1 ||
+        text_find(line, address).len == 0) {
+        ctl_complain("the chain sources were not written: repeat this command at the top of the "
+                     "clone whose Dockerfile has " REGISTRY_START "%s.",
+                     address);
+        return false;
+    }
+    if (replace_sources(&d, &sources->list).err != E_OK) {
+        ctl_complain("the chain sources were not written: the Dockerfile must have " SOURCES_START
+                     " once, on one line. Merge this release into your clone first.");
+        return false;
+    }
+    if (file_replace(CTL_SOURCES_CA_PATH, sources->ca_pem).err != E_OK) {
+        ctl_complain(CTL_SOURCES_CA_PATH
+                     " could not be written: %s. Correct that, and repeat this command.",
+                     strerror(errno));
+        return false;
+    }
+    ctl_warn("wrote the %zu CA certificate%s %s to " CTL_SOURCES_CA_PATH ".", sources->ca_count,
+             sources->ca_count == 1 ? "" : "s", sources->ca_origin);
+    return store(DOCKERFILE, &d, "the chain sources");
+}
+
+bool ctl_build_has_sources(void) {
+    static struct document d;
+    struct span line = SPAN_EMPTY;
+    return load(DOCKERFILE, &d) && find_lines(d.text, SPAN_LIT(SOURCES_START), &line) > 0 &&
+           text_find(line, "https://").len > 0;
 }

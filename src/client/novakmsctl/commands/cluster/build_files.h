@@ -4,6 +4,9 @@
 
 #include <stdbool.h>
 
+#include "base/wallet.h"
+#include "novakmsctl/commands/cluster/sources.h"
+
 /* The Dockerfile's further lines for a new cluster. */
 #define CTL_NEW_ARGUMENTS "ARG NOVA_KMS_TAKEOVER=OFF\n"
 #define CTL_NEW_SETTINGS "ENV NODE_REQUIRE_TEE_KEY=true\nENV NODE_HTTP_API=false\n"
@@ -19,3 +22,9 @@ enum ctl_build {
  * custodians, unless the user has chosen those settings. Each file is replaced atomically. Reports what it wrote on
  * stderr. */
 enum ctl_build ctl_build_configure(const char *arguments, bool is_new);
+
+/* Replaces the chain sources and their CAs, if ./Dockerfile builds nodes of this KMSRegistry. Reports on stderr what
+ * it wrote. Returns false after printing an error; repeating the call is safe. */
+bool ctl_build_set_sources(const struct wallet *kms_registry, const struct ctl_sources *sources);
+/* Returns true if ./Dockerfile names chain sources. */
+bool ctl_build_has_sources(void);

@@ -14,22 +14,70 @@
 #include "ethereum/jsonrpc.h"
 #include "libnovakms/members.h"
 #include "novakmsctl/commands/cluster/build_files.h"
+#include "novakmsctl/commands/cluster/probe.h"
 #include "novakmsctl/common/output.h"
 #include "registry/chain.h"
 #include "registry/chain_inventory.h"
 #include "registry/contracts.h"
 
-#define HELIOS_WARNING                                                                         \
-    "warning: the platform locks Helios's two URLs when the app is created. Enter host names " \
-    "that "                                                                                    \
-    "you control, or a failed provider cannot be replaced (docs/operators/deployment.md, step 1)."
-
 struct discovery {
     struct ctl_cluster_file file;
     const char *rpc_url; /* The server that is read, out of the file's. */
     struct wallet owner;
-    bool is_new; /* KMSRegistry has no hash of a master secret. */
+    bool is_new;                /* KMSRegistry has no hash of a master secret. */
+    struct ctl_sources sources; /* Zero without --chain-sources. */
 };
+
+/* ---- Chain sources ---- */
+
+static void recommend_sources(const struct discovery *d) {
+    if (d->sources.list.count == 0 && !ctl_build_has_sources()) {
+        ctl_warn("warning: without chain sources, nodes read Helios, whose execution RPC server "
+                 "can forge the registry, and whose URLs the platform locks when the app is "
+                 "created. Add --chain-sources A,B,C (docs/operators/chain-sources.md).");
+    }
+}
+
+static RC probe_sources(const struct ctl_options *o, const struct discovery *d,
+                        struct status *why) {
+    const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
+    if (d->sources.list.count == 0 ||
+        ctl_sources_probe(&d->sources.list, d->sources.ca_pem, &d->file, ms)) {
+        return OK;
+    }
+    return FAIL(
+        why, UNAVAILABLE,
+        "every chain source must work. Retry, or replace the unusable ones. After a certificate "
+        "error, name the roots with --chain-ca FILE: this run trusted only the certificates %s",
+        d->sources.ca_origin);
+}
+
+/* Returns NULL if memory is exhausted. */
+static json_t *hosts_json(const struct sources_list *list) {
+    json_t *hosts = json_array();
+    for (size_t i = 0; i < list->count; i++) {
+        if (json_array_append_new(hosts, json_string(list->at[i].host)) != 0) {
+            json_decref(hosts);
+            return NULL;
+        }
+    }
+    return hosts;
+}
+
+static enum ctl_exit change_sources(const struct ctl_options *o, const struct discovery *d) {
+    const struct sources_list *list = &d->sources.list;
+    if (!ctl_build_set_sources(&d->file.kms_registry, &d->sources)) {
+        return CTL_OTHER;
+    }
+    if (o->json) {
+        return ctl_json_print(
+            json_pack("{s:b,s:o}", "is_build_configured", 1, "chain_sources", hosts_json(list)));
+    }
+    printf("The build has %zu chain sources. Review it with `git diff`, commit it, and upgrade "
+           "(docs/operators/upgrade.md).\n",
+           list->count);
+    return CTL_DONE;
+}
 
 /* ---- The chain ---- */
 
@@ -85,7 +133,7 @@ static RC read_registry(struct jsonrpc *rpc, struct discovery *d, struct status 
     TRY(read_word(rpc, registry, ABI_KMS_APP_ID, &word, why));
     TRY(abi_decode_number(bytes, &d->file.kms_app_id, why));
     if (d->file.kms_app_id == 0) {
-        ctl_warn(HELIOS_WARNING);
+        recommend_sources(d);
         return FAIL(why, INVALID, "KMSRegistry has no app id yet: run `make set-app-id` first");
     }
     TRY(read_word(rpc, registry, ABI_MASTER_SECRET_HASH, &word, why));
@@ -147,6 +195,22 @@ static void check_app(const struct ctl_options *o, const struct discovery *d) {
 }
 
 /* ---- The file ---- */
+
+static RC load(const struct ctl_options *o, const char *path, struct ctl_cluster_file *out,
+               struct status *why) {
+    char shown[FILE_SHOWN_BYTES];
+    if (ctl_cluster_file_read(path, out, why).err != E_OK) {
+        status_lead(why,
+                    "without --kms-generations or --kms-registry the cluster file is read, but %s ",
+                    file_shown(path, shown));
+        return ERR(INVALID);
+    }
+    if (ctl_cluster_file_compare(out, &o->where, why).err != E_OK) {
+        status_lead(why, "the cluster file names ");
+        return ERR(INVALID);
+    }
+    return OK;
+}
 
 static bool save(const char *path, const struct ctl_cluster_file *file) {
     static char buffers[2][CTL_CLUSTER_FILE_BYTES_MAX];
@@ -225,17 +289,24 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
                  "rotate the master secret.");
     }
     const enum ctl_build build = ctl_build_configure(arguments, d->is_new);
-    if (build == CTL_BUILD_FAILED) {
+    const struct sources_list *sources = &d->sources.list;
+    if (build == CTL_BUILD_UNTOUCHED && sources->count > 0) {
+        ctl_complain("the chain sources were not written: repeat this command at the top of your "
+                     "clone of Nova KMS, with a Dockerfile that is not another cluster's.");
+        return CTL_OTHER;
+    }
+    if (build == CTL_BUILD_FAILED ||
+        (sources->count > 0 && !ctl_build_set_sources(&file->kms_registry, &d->sources))) {
         return CTL_OTHER;
     }
     if (o->json) {
-        return ctl_json_print(
-            json_pack("{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b}", "file", ctl_json_text(path),
-                      "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
-                      ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
-                      can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new,
-                      "dockerfile", arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "",
-                      "is_build_configured", build == CTL_BUILD_CONFIGURED));
+        return ctl_json_print(json_pack(
+            "{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b,s:o}", "file", ctl_json_text(path),
+            "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
+            ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
+            can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new, "dockerfile",
+            arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "", "is_build_configured",
+            build == CTL_BUILD_CONFIGURED, "chain_sources", hosts_json(sources)));
     }
     printf("cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\n"
            "owner    %s, of KMSRegistry %s\nfile     ",
@@ -250,16 +321,33 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
     return CTL_DONE;
 }
 
+/* Does everything that comes before the first write. */
+static RC examine(const struct ctl_options *o, const char *path, struct discovery *d,
+                  struct status *why) {
+    const struct ctl_contract_options *given = &o->contracts;
+    if (given->chain_sources != NULL) {
+        ENSURE(ctl_sources_choose(given->chain_sources, given->chain_ca, &d->sources, why).err ==
+                   E_OK,
+               INVALID);
+    }
+    *why = (struct status){ 0 };
+    TRY(ctl_names_contract(given) ? discover(o, d, why) : load(o, path, &d->file, why));
+    return probe_sources(o, d, why);
+}
+
 enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
     static char buffer[PATH_MAX];
     const char *path = ctl_path(o->operands[0], buffer);
     struct discovery d = { 0 };
     struct status why = { 0 };
-    const struct rc rc = discover(o, &d, &why);
+    const struct rc rc = examine(o, path, &d, &why);
     if (rc.err != E_OK) {
         status_complete(&why, rc);
         ctl_complain("no file was written: %s.", why.text);
         return rc.err == E_INVALID || rc.err == E_BAD_CONFIG ? CTL_USAGE : CTL_UNAVAILABLE;
+    }
+    if (!ctl_names_contract(&o->contracts)) {
+        return change_sources(o, &d);
     }
     if (!save(path, &d.file)) {
         return CTL_OTHER;
@@ -269,8 +357,6 @@ enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
                  "before you share the file.");
     }
     check_app(o, &d);
-    if (d.is_new) {
-        ctl_warn(HELIOS_WARNING);
-    }
+    recommend_sources(&d);
     return tell(o, path, &d);
 }

@@ -8,4 +8,10 @@
 struct ctl_contract_options {
     struct wallet kms_registry;
     struct wallet kms_generations;
+    const char *chain_sources;
+    const char *chain_ca;
 };
+
+static inline bool ctl_names_contract(const struct ctl_contract_options *o) {
+    return !wallet_is_zero(&o->kms_registry) || !wallet_is_zero(&o->kms_generations);
+}

@@ -16,6 +16,13 @@ static const struct cli_option options[] = {
     { "kms-generations", "0x...", NULL, 0, parse_address, CTL_FIELD(contracts.kms_generations),
       "a contract's address: 0x and 40 hex digits",
       "The address of KMSGenerations. Without it, the master secret cannot be rotated." },
+    { "chain-sources", "URL,URL,URL", NULL, 0, cli_parse_text, CTL_FIELD(contracts.chain_sources),
+      "a list of URLs",
+      "Three to five providers' HTTPS RPC servers, whose majority the nodes trust instead of "
+      "Helios. Without a contract's address, FILE must exist, and only the sources change." },
+    { "chain-ca", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(contracts.chain_ca), "a file",
+      "The sources' root certificates, in PEM. Default: those written earlier, or else those of "
+      "seven large public CAs." },
 };
 
 static const struct ctl_option_use init_options[] = {
@@ -23,6 +30,8 @@ static const struct ctl_option_use init_options[] = {
       .help = "The JSON-RPC server to read and to name in the file, or a comma-separated list." },
     { .name = "kms-generations" },
     { .name = "kms-registry" },
+    { .name = "chain-sources" },
+    { .name = "chain-ca" },
     { .name = "chain-id", .help = "Fail unless the server has this chain." },
     { .name = "registry",
       .help = "Fail unless KMSRegistry names this NovaAppRegistry.",
@@ -33,8 +42,11 @@ static const struct ctl_option_use init_options[] = {
 };
 
 static const char *check_init(const struct ctl_options *o) {
-    if (o->where.rpc_url == NULL || (wallet_is_zero(&o->contracts.kms_registry) &&
-                                     wallet_is_zero(&o->contracts.kms_generations))) {
+    if (o->contracts.chain_ca != NULL && o->contracts.chain_sources == NULL) {
+        return "--chain-ca needs --chain-sources.";
+    }
+    if (ctl_names_contract(&o->contracts) ? o->where.rpc_url == NULL
+                                          : o->contracts.chain_sources == NULL) {
         return "cluster init needs --rpc-url URL, and --kms-generations 0x... or --kms-registry "
                "0x...";
     }

@@ -258,9 +258,9 @@ static bool check_stranded(const struct ctl_survey *s, struct ctl_report *r) {
         item, "Leave them running, and save their data (nodes of 0.2.0 and older refuse that).");
     if (revoked_id == 0) {
         ctl_item_advise(
-            item,
-            "Then fix the light client's upstream servers, and the nodes return by themselves. If "
-            "those servers are gone for good, new nodes need a version that names others.");
+            item, "Then fix the chain sources or Helios's servers, and the nodes return by "
+                  "themselves. If "
+                  "those servers are gone for good, new nodes need a version that names others.");
     } else if (ctl_offer_version(item, s,
                                  (struct ctl_change){ CTL_DEPRECATE_VERSION, revoked_id })) {
         ctl_item_advise(item, "The transaction undoes the revocation, and their code serves again. "

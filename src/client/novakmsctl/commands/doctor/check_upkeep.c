@@ -24,8 +24,8 @@ static const struct {
                          "Keep all old enclaves running, and finish the takeover first.",
                          "recovery status" },
     [TOPIC_CHAIN_STALE] = { "These nodes' reads of the chain are overdue.",
-                            "Take a backup at once, and restart no node. Then fix the light "
-                            "client's upstream servers. To upgrade or to stop dead instances "
+                            "Take a backup at once, and restart no node. Then fix the chain "
+                            "sources or Helios's servers. To upgrade or to stop dead instances "
                             "meanwhile, add --ignore chain-stale.",
                             NULL },
     [TOPIC_ATTESTATION_FAILED] = { "These instances do not prove the enrolled code, or code that "
@@ -52,7 +52,7 @@ static const struct {
                          "Keep its shares. After a reorganization, the owner appends it again.",
                          "rotate --status" },
     [TOPIC_GENERATIONS_UNREADABLE] = { "These nodes cannot read KMSGenerations.",
-                                       "Check the light client, and the address in the build.",
+                                       "Check the chain's servers, and the address in the build.",
                                        "rotate --status" },
     [TOPIC_STORE_FILLING] = { "The store is above 80 % of MAX_STORE_BYTES.",
                               "Upgrade to a version with more memory and a higher limit.", NULL },
@@ -84,6 +84,10 @@ static const struct {
                          "Allow both paths at their registered URLs.", NULL },
     [TOPIC_APPROVAL_OFF] = { "The build does not require approval of new code.",
                              "Consider `approval on` for the next version.", NULL },
+    [TOPIC_SOURCES_OFF] = { "These nodes read the chain through Helios.",
+                            "Give the next version chain sources, with `novakmsctl cluster init "
+                            "FILE --chain-sources A,B,C`.",
+                            NULL },
     [TOPIC_ROTATION_OFF] = { "The build names no KMSGenerations contract.",
                              "Set NOVA_KMS_GENERATIONS in the next version.", NULL },
     [TOPIC_TEE_KEY] = { "Applications need not prove their enclave key.",
@@ -540,6 +544,7 @@ void ctl_check_all(const struct ctl_survey *s, struct ctl_report *r) {
     for (unsigned topic = CTL_TOPIC_IGNORABLE_FIRST; topic < TOPIC_COUNT; topic++) {
         (void)ctl_check_verdicts(s, r, (enum ctl_topic)topic);
     }
+    ctl_check_sources(s, r);
     check_permission(s, r);
     check_memory(s, r);
     check_chain(s, r);

@@ -43,3 +43,10 @@ bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports a list of custodians that cannot recover the secret; with wants_all, also a single missing share. */
 bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
                       bool wants_all);
+
+/* ---- Whether it will keep reading the chain (check_sources.c) ---- */
+
+void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r);
+/* Reports those of these instances that one more failed chain source would leave without a majority. */
+bool ctl_check_spare_source(const struct ctl_survey *s, struct ctl_report *r,
+                            const struct ctl_set *among);

@@ -214,9 +214,9 @@ static bool check_new_nodes(const struct plan *p) {
     if (are_all_stale) {
         ctl_item_advise(ctl_report_add(p->r, TOPIC_WAIT, &stale,
                                        "These new nodes' reads of the chain are overdue."),
-                        "Leave all nodes running, and fix the light client's upstream servers.");
+                        "Leave all nodes running, and fix the chain sources or Helios's servers.");
     }
-    return are_all_stale;
+    return are_all_stale || (p->old.count > 0 && ctl_check_spare_source(p->s, p->r, &p->upgraded));
 }
 
 /* Without any report of the backup, only a release that has none may go on. */

@@ -120,6 +120,21 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
     }
 }
 
+static void note_sources(struct ctl_instance *node, const Novakms__V1__GetStatusResponse *status) {
+    for (size_t i = 0; i < status->n_chain_sources && i < SOURCES_COUNT_MAX; i++) {
+        const Novakms__V1__ChainSource *from = status->chain_sources[i];
+        struct ctl_source *to = &node->sources[i];
+        text_copy(from->host, to->host, sizeof(to->host));
+        text_copy(from->state, to->state, sizeof(to->state));
+        text_copy(from->detail, to->detail, sizeof(to->detail));
+        to->head_block = from->head_block;
+        node->source_count = i + 1;
+    }
+    if (ctl_instance_is(node, IS_WORKING, 0)) {
+        judge(node, TOPIC_SOURCES_OFF, node->source_count == 0);
+    }
+}
+
 void ctl_note_attestation(struct ctl_survey *s, size_t idx, enum ctl_topic topic, bool passes) {
     struct ctl_instance *node = &s->at[idx];
     /* attestation-missing alone accepts an old release, and must not disown a node whose state is unknown. */
@@ -141,6 +156,7 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
         node->verdicts[TOPIC_CONTRACT] = CTL_NOT_REPORTED;
     }
     note_status(node, status);
+    note_sources(node, status);
     node->refuses_export = status->cause[0] != '\0' && recovery != NULL && !recovery->is_stranded;
     for (size_t i = 0; i < status->n_live_members; i++) {
         const size_t other = ctl_find_wallet(s, span_of(status->live_members[i]->wallet));

@@ -40,6 +40,11 @@ static const char *state_of(const struct ctl_instance *node) {
     return "unreachable";
 }
 
+static struct novakms_chain_source view_of(const struct ctl_source *source) {
+    return (struct novakms_chain_source){ source->host, source->state, source->detail,
+                                          source->head_block };
+}
+
 static struct ctl_transaction transaction_of(const struct ctl_options *o,
                                              const struct ctl_survey *s, struct ctl_change change) {
     static const struct {
@@ -95,6 +100,9 @@ static void print_instances(const struct ctl_survey *s) {
         printf("%s", node->reason[0] == '\0' ? "" : "\n  reason: ");
         ctl_print_text(stdout, node->reason);
         printf("\n");
+        for (size_t k = 0; k < node->source_count; k++) {
+            ctl_print_source("  source: ", view_of(&node->sources[k]));
+        }
     }
     printf("\n");
 }
@@ -217,7 +225,11 @@ static json_t *instances_json(const struct ctl_survey *s) {
     json_t *list = json_array();
     for (size_t i = 0; i < s->count; i++) {
         const struct ctl_instance *node = &s->at[i];
-        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o,s:o,s:o}", "instance_id",
+        json_t *sources = json_array();
+        for (size_t k = 0; k < node->source_count; k++) {
+            sources = ctl_json_add_source(sources, view_of(&node->sources[k]));
+        }
+        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o,s:o,s:o,s:o}", "instance_id",
                               ctl_json_u64(node->id), "version_id", ctl_json_u64(node->version_id),
                               "wallet", ctl_json_wallet(node->wallet.bytes), "url", node->url,
                               "state", state_of(node), "release", ctl_json_text(node->release),
@@ -225,7 +237,8 @@ static json_t *instances_json(const struct ctl_survey *s) {
                               ctl_json_text(node->secret_origin), "secret_giver",
                               wallet_is_zero(&node->secret_giver)
                                   ? json_null()
-                                  : ctl_json_wallet(node->secret_giver.bytes)));
+                                  : ctl_json_wallet(node->secret_giver.bytes),
+                              "chain_sources", sources));
     }
     return list;
 }

@@ -6,6 +6,7 @@
 #include "auth_base/facts.h"
 #include "base/status.h"
 #include "base/url.h"
+#include "ethereum/sources_list.h"
 #include "novakmsctl/commands/doctor/topics.h"
 
 #define CTL_INSTANCE_COUNT_MAX 256
@@ -49,6 +50,14 @@ struct ctl_set {
 
 enum ctl_verdict { CTL_NOT_ASKED, CTL_NOT_REPORTED, CTL_PASSES, CTL_FAILS };
 
+/* A node's report on one of its chain sources. The texts are untrusted. */
+struct ctl_source {
+    char host[URL_HOST_BYTES];
+    char state[16];
+    char detail[256];
+    uint64_t head_block;
+};
+
 struct ctl_instance {
     uint64_t id;
     uint64_t version_id;
@@ -82,6 +91,9 @@ struct ctl_instance {
     char outdated[STATUS_TEXT_BYTES]; /* They have synced with another version. */
     char unsynced[STATUS_TEXT_BYTES]; /* They never have. */
 
+    size_t source_count; /* 0: it reads Helios, or has not responded. */
+    struct ctl_source sources[SOURCES_COUNT_MAX];
+
     /* From its pages. */
     uint64_t voter_count;     /* 0: it has no voter set. */
     uint64_t reachable_count; /* Of the other voters. */
@@ -97,7 +109,7 @@ struct ctl_version {
     bool is_unwanted; /* --revoke-newer */
 };
 
-/* About 600 KiB, so keep it on the heap. */
+/* About 1.7 MiB, so keep it on the heap. */
 struct ctl_survey {
     uint64_t now_unix_s;
     bool is_app_active;

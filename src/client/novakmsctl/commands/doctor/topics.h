@@ -55,6 +55,9 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(SECRET_CHANGED, "secret-changed", CRITICAL, "runbooks/master-secret-changed", "Every derived key can change.") \
     X(FORMER_SECRET, "former-secret", CRITICAL, "runbooks/master-secret-changed", \
       "Replacing these nodes destroys that secret.") \
+    X(NO_SPARE_SOURCE, "no-spare-source", CRITICAL, "runbooks/chain-source-failed", \
+      "Without a majority of the sources every call fails, and only a recovery can change the list.") \
+    X(SOURCE_FAILED, "source-failed", WARNING, "runbooks/chain-source-failed", "The nodes tolerate fewer failures.") \
     X(VERSIONS_DIFFER, "versions-differ", WARNING, "upgrade", "The nodes may differ in features and custodians.") \
     X(DEPRECATED, "version-deprecated", WARNING, "upgrade", "A node that exits cannot be replaced.") \
     X(NO_CUSTODIANS, "no-custodians", CRITICAL, "runbooks/custodian-unavailable", \
@@ -90,6 +93,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "No rotation can start. Without approval, a new instance of an ENROLLED version gets the secret.") \
     X(NOT_SYNCED, "custodian-not-synced", ADVICE, "custodian", "Their folders and anchors may be outdated.") \
     X(APPROVAL_OFF, "approval-off", ADVICE, "approval", "Whoever can enroll a version can take the master secret.") \
+    X(SOURCES_OFF, "sources-off", ADVICE, "chain-sources", \
+      "Its execution RPC server can forge the registry, and three minutes without blocks stop every call.") \
     X(ROTATION_OFF, "rotation-off", ADVICE, "rotation", "After a leak, a rotation needs an upgrade first.") \
     X(TEE_KEY, "tee-key-optional", ADVICE, "upgrade", "An application with an open signing route exposes its keys.") \
     X(HTTP_API, "http-api-on", ADVICE, "deployment", "Unauthenticated clients reach more of the node's code.") \

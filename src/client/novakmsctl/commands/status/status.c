@@ -60,18 +60,22 @@ static json_t *status_json(const struct novakms_result *result) {
     for (size_t i = 0; i < result->degraded_count; i++) {
         degraded = ctl_json_add_degradation(degraded, &result->degraded[i]);
     }
-    return json_pack("{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}",
+    json_t *sources = json_array();
+    for (size_t i = 0; i < result->chain_source_count; i++) {
+        sources = ctl_json_add_source(sources, result->chain_sources[i]);
+    }
+    return json_pack("{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}",
                      "serving", (int)n->serving, "reason", ctl_json_text(n->reason), "degraded",
-                     degraded, "version", ctl_json_text(n->version), "uptime_ms",
-                     ctl_json_u64(n->uptime_ms), "wallet", ctl_json_wallet(n->wallet), "chain_id",
-                     ctl_json_u64(n->chain_id), "kms_app_id", ctl_json_u64(n->kms_app_id),
-                     "master_secret_hash", ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX),
-                     "statement_signer", signer == NULL ? json_null() : ctl_json_wallet(signer),
-                     "statement_signers", signers_json(result), "total_instances",
-                     ctl_json_u64(n->instance_count), "data_store", "namespaces",
-                     ctl_json_u64(n->namespace_count), "total_keys", ctl_json_u64(n->key_count),
-                     "total_bytes", ctl_json_u64(n->stored_bytes), "tombstones",
-                     ctl_json_u64(n->tombstone_count));
+                     degraded, "chain_sources", sources, "version", ctl_json_text(n->version),
+                     "uptime_ms", ctl_json_u64(n->uptime_ms), "wallet", ctl_json_wallet(n->wallet),
+                     "chain_id", ctl_json_u64(n->chain_id), "kms_app_id",
+                     ctl_json_u64(n->kms_app_id), "master_secret_hash",
+                     ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "statement_signer",
+                     signer == NULL ? json_null() : ctl_json_wallet(signer), "statement_signers",
+                     signers_json(result), "total_instances", ctl_json_u64(n->instance_count),
+                     "data_store", "namespaces", ctl_json_u64(n->namespace_count), "total_keys",
+                     ctl_json_u64(n->key_count), "total_bytes", ctl_json_u64(n->stored_bytes),
+                     "tombstones", ctl_json_u64(n->tombstone_count));
 }
 
 enum ctl_exit ctl_status(const struct ctl_options *o, struct novakms *client) {
@@ -93,6 +97,9 @@ enum ctl_exit ctl_status(const struct ctl_options *o, struct novakms *client) {
     printf("\n");
     for (size_t i = 0; i < result->degraded_count; i++) {
         ctl_print_degradation("degraded     ", &result->degraded[i]);
+    }
+    for (size_t i = 0; i < result->chain_source_count; i++) {
+        ctl_print_source("source       ", result->chain_sources[i]);
     }
     printf("version      ");
     ctl_print_text(stdout, n->version);

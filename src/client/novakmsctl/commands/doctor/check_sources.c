@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the nodes' chain sources (checks.h). Each node has its own list and its own route to each source, so
+ * each is judged alone. */
+#include <string.h>
+
+#include "novakmsctl/commands/doctor/checks.h"
+
+#define REPLACE                                                                               \
+    "Fix the cause that the list of instances shows, or replace the source: run `novakmsctl " \
+    "cluster init FILE --chain-sources A,B,C` in your clone, and upgrade."
+
+static bool is_ok(const struct ctl_source *source) {
+    return strcmp(source->state, "ok") == 0;
+}
+
+/* A state of a later release counts as bad. */
+static bool is_bad(const struct ctl_source *source) {
+    return !is_ok(source) && strcmp(source->state, "unknown") != 0;
+}
+
+static size_t count_sources(const struct ctl_instance *node,
+                            bool (*holds)(const struct ctl_source *source)) {
+    size_t count = 0;
+    for (size_t i = 0; i < node->source_count; i++) {
+        count += holds(&node->sources[i]) ? 1 : 0;
+    }
+    return count;
+}
+
+bool ctl_check_spare_source(const struct ctl_survey *s, struct ctl_report *r,
+                            const struct ctl_set *among) {
+    struct ctl_set set = { 0 };
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        if (among->has[i] && node->source_count > 0 &&
+            count_sources(node, is_ok) <= node->source_count / 2 + 1) {
+            ctl_set_add(&set, i);
+        }
+    }
+    if (set.count == 0 || s->ignores[TOPIC_NO_SPARE_SOURCE]) {
+        return false;
+    }
+    const struct ctl_instance *first = &s->at[ctl_set_first(&set)];
+    struct ctl_item *item = ctl_report_add(r, TOPIC_NO_SPARE_SOURCE, &set,
+                                           "These nodes cannot lose another chain source. On the "
+                                           "first, %zu of %zu work, and a read needs %zu.",
+                                           count_sources(first, is_ok), first->source_count,
+                                           first->source_count / 2 + 1);
+    ctl_item_advise(
+        item, "Take a backup, and restart no node. " REPLACE
+              " To finish an upgrade to these nodes regardless, add --ignore no-spare-source.");
+    ctl_item_backup(item);
+    return true;
+}
+
+/* Appends each bad source's host once. */
+static void name_bad_sources(const struct ctl_instance *node, char hosts[static CTL_LINE_BYTES]) {
+    for (size_t i = 0; i < node->source_count; i++) {
+        char entry[sizeof(node->sources[i].host) + 2] = "";
+        ctl_append(entry, sizeof(entry), " %s,", node->sources[i].host);
+        if (is_bad(&node->sources[i]) && strstr(hosts, entry) == NULL) {
+            ctl_append(hosts, CTL_LINE_BYTES, "%s", entry);
+        }
+    }
+}
+
+void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
+    struct ctl_set set = { 0 };
+    char hosts[CTL_LINE_BYTES] = "";
+    (void)ctl_check_spare_source(s, r, &holders);
+    for (size_t i = 0; i < s->count; i++) {
+        if (count_sources(&s->at[i], is_bad) > 0) {
+            ctl_set_add(&set, i);
+            name_bad_sources(&s->at[i], hosts);
+        }
+    }
+    if (set.count > 0) {
+        ctl_item_advise(ctl_report_add(r, TOPIC_SOURCE_FAILED, &set,
+                                       "These chain sources fail, lag or disagree:%.*s.",
+                                       (int)strlen(hosts) - 1, hosts),
+                        REPLACE);
+    }
+}
