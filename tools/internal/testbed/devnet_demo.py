@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/devnet demo: a cluster under load loses a node, gets it back, has another cut off, heals,
-and is then asked whether all nodes hold the same data and every write that was acknowledged."""
+and is then asked whether all nodes hold the same data and every write that was acknowledged.
+
+With --sources, an application also signs and stores through an agent, and each chain source fails."""
 from __future__ import annotations
 
 import argparse
@@ -19,12 +21,14 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from devnet_agent import AgentApplication
 from devnet_app import Application
 from attestation_lib import CLIENT_ENVIRONMENT
 from devnet_base import Failure, say, until
 from devnet_chain import KMS_APP_ID
 from devnet_custody import anchor_dir
 from devnet_lib import Devnet
+from devnet_sources import host_name
 from devnet_ways import Node
 
 WRITES = 10       # Acknowledged ones that each step waits for.
@@ -56,7 +60,7 @@ class Client:
         self.base = [net.state["programs"]["novakmsctl"], "--json", "--timeout", "%ds" % CALL_S,
                      "--registry", net.state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID),
                      "--identity", net.state["sample_app"]["key_file"]]
-        self.environment = {**os.environ, **CLIENT_ENVIRONMENT, "NOVAKMS_RPC_URL": net.state["rpc_url"],
+        self.environment = {**os.environ, **CLIENT_ENVIRONMENT, "NOVAKMS_RPC_URL": net.client_rpc_urls,
                             "NOVAKMS_ANCHOR_DIR": str(anchor_dir(net.dir)),
                             "https_proxy": "http://" + net.state["proxy"]}
 
@@ -96,6 +100,7 @@ class Load:
         self.last_refusal = ""
         self.done = threading.Event()
         self.application = Application(net)
+        self.signer = AgentApplication(net, net.client_rpc_urls, 1 / PAUSE_S) if net.sources else None
         self.threads = [threading.Thread(target=self.guard, args=(work, Client(net)))
                         for work in (self.write, self.read)]
         for thread in self.threads:
@@ -144,6 +149,7 @@ class Load:
     def await_writes(self, count: int) -> None:
         """So many more acknowledged writes."""
         goal, app = len(self.acked) + count, self.application
+        began_at = time.monotonic()
         app_goal = len(app.stored) + count // 4
 
         def reached() -> bool:
@@ -160,15 +166,25 @@ class Load:
              % (len(self.acked), self.unacked, self.reads))
         note("an HTTP API client: %d values stored, %d refused, one wallet"
              % (len(app.stored), app.refused))
+        if self.signer:
+            signer = self.signer
+            until("the agent stored nothing", lambda: signer.count("put", began_at), STEP_S)
+            note("an application with an agent: %d values stored, %d signatures"
+                 % (signer.count("put"), signer.count("sign")))
 
     def check_failures(self) -> None:
         for failure in self.failures + self.application.failures:
             raise Failure(failure)
+        for call in self.signer.calls if self.signer else ():
+            if call.error and not call.is_write:
+                raise Failure("the agent's %s failed: %s" % (call.kind, call.error))
 
     def stop(self) -> None:
         self.done.set()
         for thread in self.threads:
             thread.join()
+        if self.signer:
+            self.signer.stop()
         self.application.stop()
 
 
@@ -191,6 +207,26 @@ def same_key_everywhere(net: Devnet) -> None:
         raise Failure("the nodes derive different keys")
     shown = hashlib.sha256(next(iter(keys.values())).encode()).hexdigest()[:16]
     note("all nodes derive the same key (its SHA-256 begins with %s)" % shown)
+
+
+def await_source(net: Devnet, number: int, is_ok: bool) -> str:
+    """Waits until every node reports the source as healthy, or as faulty. Returns their reports."""
+    def reported() -> str:
+        states = [source["state"] for node in net.nodes
+                  for source in (net.page(node) or {}).get("chain_sources", ())
+                  if source["host"] == host_name(number) and (source["state"] == "ok") == is_ok]
+        return ", ".join(states) if len(states) == len(net.nodes) else ""
+    return until("the nodes did not report a change of " + host_name(number), reported, 2 * STEP_S)
+
+
+def break_each_source(net: Devnet, load: Load) -> None:
+    for number, fault, text in (1, "dead", "dies"), (2, "fork", "forks"), (3, "limit", "returns 429"):
+        say("chain source %d %s" % (number, text))
+        net.set_fault(net.sources[number - 1], fault)
+        note("the nodes report %s: %s" % (host_name(number), await_source(net, number, is_ok=False)))
+        load.await_writes(WRITES // 2)
+        net.set_fault(net.sources[number - 1], "ok")
+        await_source(net, number, is_ok=True)
 
 
 def lose_a_node(net: Devnet, load: Load, node: Node) -> None:
@@ -258,7 +294,7 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
     say("a chain, and a first node, which makes the master secret")
     net.up(argparse.Namespace(
         nodes=1, start=True, wires=True, together=False, set=[("KMS_NODE_TICK_SECONDS", "1")],
-        direct=False, build=options.build, call_ms=options.call_ms,
+        direct=False, build=options.build, call_ms=options.call_ms, sources=options.sources,
         register_after=options.register_after, block_ms=options.block_ms))
     net.await_ready(STEP_S)
     for _ in range(options.nodes - 1):
@@ -273,6 +309,8 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         load.await_writes(WRITES)
         lose_a_node(net, load, net.nodes[1])
         written = cut_a_node_off(net, load, net.nodes[2])
+        if net.sources:
+            break_each_source(net, load)
     finally:
         load.stop()
     say("the clients stop; the nodes are compared")

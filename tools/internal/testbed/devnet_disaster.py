@@ -4,7 +4,7 @@ on the simulated platform and with the nodes' default timers.
 
 Every node of a cluster under load is killed at once. Custodians bring the master secret back to new
 instances, and the last backup the data. With --rotate, a custodian leaves and the master secret is
-rotated first."""
+rotated first. With --sources, an application also signs and stores through one agent after each step."""
 from __future__ import annotations
 
 import argparse
@@ -50,22 +50,27 @@ def list_steps(site: Site, options: argparse.Namespace) -> list[tuple[str, Calla
     settings = {"KMS_NODE_TICK_SECONDS": "1", **dict(options.set or ())}
     return [(f"start {site.size} nodes; {COUNT} custodians fetch shares; an application creates keys",
              functools.partial(deploy, site, settings, options.call_ms, options.register_after,
-                               options.block_ms)),
+                               options.block_ms, source_ms=options.sources)),
             *((action.text, functools.partial(take_step, site, action)) for action in actions)]
 
 
 def play(net: Devnet, options: argparse.Namespace) -> None:
+    from lifecycle_agent import Application  # Late, as in list_steps.
+
     version = Version(1, options.build, tuple(range(1, COUNT + 1)), has_approval=False)
     site = Site(net, version, options.nodes, options.build)
     site.pause_s = options.pause
     if is_0_2_0(options.build):
         site.model.ignored = set(FAULTS_OF_0_2_0 - {"usable", "reuse"})
-    times = []
+    times, application = [], Application(site, stores=True)
     for text, do in list_steps(site, options):
         say(text)
         began = time.monotonic()
         try:
             do()
+            if net.sources:
+                application.check()
+                note("the application signs and stores through its agent")
         except Violation as violation:
             raise Failure(str(violation)) from None
         seconds = time.monotonic() - began

@@ -38,7 +38,7 @@ def enter(net: Devnet, custodian: int | None) -> str:
     values = {"NOVAKMS_CLUSTER": home / "kms.cluster", "NOVAKMS_ANCHOR_DIR": home / "anchors",
               "NOVAKMS_ATTESTATION_ROOT": TEST_ROOT, "RPC_URL": url}
     if custodian is not None:
-        values.update(NOVAKMS_RPC_URL=url, RPC1=url, RPC2=other_host(url))
+        values.update(NOVAKMS_RPC_URL=net.client_rpc_urls, RPC1=url, RPC2=other_host(url))
     if not state["direct"]:
         values["https_proxy"] = "http://" + state["proxy"]
     path = f"{pathlib.Path(state['programs']['novakmsctl']).parent}:{PROGRAMS}"

@@ -20,11 +20,13 @@ from typing import Any
 import devnet_custody
 import devnet_safe
 import devnet_sequencer
+import devnet_sources
 from attestation_lib import image_of, measured_pcrs
 from devnet_base import (SERVERS, Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
 from devnet_chain import (ADMIN, ADMIN_KEY, APP_STATUS, CHAIN_ID, CONTRACTS, KMS_APP_ID, MULTICALL,
                           NOBODY, PROGRAMS, SAMPLE_APP_ID, Chain, artifact, cast, deployed_addresses)
+from devnet_sources import Source
 from devnet_ways import Direct, Node, Platform
 
 FUNDS_WEI = 10**18
@@ -86,6 +88,17 @@ class Devnet:
     @property
     def nodes(self) -> list[Node]:
         return list(self.state["nodes"])
+
+    @property
+    def sources(self) -> list[Source]:
+        """Empty if the nodes read the chain through Helios."""
+        return [Source(**source) for source in self.state.get("sources", ())]
+
+    @property
+    def client_rpc_urls(self) -> str:
+        """The value of --rpc-url. A distribution's libcurl trusts only the system's CAs, so clients use
+        the sources' plain ports."""
+        return ",".join(source.plain for source in self.sources) or str(self.state["rpc_url"])
 
     # --- processes
 
@@ -166,6 +179,8 @@ class Devnet:
         elif getattr(options, "approval", False):
             raise Failure("--approval needs the devnet's own custodians")
         self.start_chain()
+        if getattr(options, "sources", None) is not None:
+            self.start_sources(options.sources)
         self.way.prepare()
         self.deploy(getattr(options, "generations", False), getattr(options, "safe", False))
         self.register_apps()
@@ -179,7 +194,8 @@ class Devnet:
 
     def write_cluster_file(self) -> None:
         """Does the work of `novakmsctl cluster init`, which older releases lack."""
-        values = {"app_registry": self.state["nova_app_registry"], **self.state}
+        values = {"app_registry": self.state["nova_app_registry"], **self.state,
+                  "rpc_url": self.client_rpc_urls}
         names = "chain_id", "app_registry", "kms_app_id", "kms_registry", "kms_generations", "rpc_url"
         path = self.dir / "kms.cluster"
         path.write_text("".join("%s=%s\n" % (name, values.get(name, "")) for name in names))
@@ -191,9 +207,36 @@ class Devnet:
             "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID),
                       *devnet_sequencer.ANVIL_OPTIONS], "Listening on ")
 
+    def start_sources(self, delay_ms: int) -> None:
+        say("starting the chain sources")
+        self.state.update(sources_ca=str(devnet_sources.make_ca(self.dir)), source_ms=delay_ms)
+        self.state["sources"] = [vars(self.start_source(i + 1)) for i in range(devnet_sources.COUNT)]
+
+    def start_source(self, number: int) -> Source:
+        state = self.state
+        command = devnet_sources.prepare(pathlib.Path(state["sources_ca"]), number, state["rpc_url"])
+        return Source.parse(self.start_server(
+            "source-%d" % number, [*command, "--delay-ms", str(state["source_ms"])],
+            devnet_sources.READY))
+
+    def set_fault(self, source: Source, fault: str, wallet: str | None = None) -> None:
+        """Replaces the source's fault by one of FAULTS, or by "lie": the source then shows the wallet as
+        an active instance of the sample app. By default that is the sample app's own wallet."""
+        lie = {"registry": self.state["nova_app_registry"],
+               "forged": {wallet or self.state["sample_app"]["wallet"]: SAMPLE_APP_ID}}
+        source.set(**{"reset": True, "delay_ms": self.state["source_ms"],
+                      **(lie if fault == "lie" else devnet_sources.FAULTS[fault])})
+
+    def head_age_s(self) -> float:
+        head = self.chain.rpc("eth_getBlockByNumber", "latest", False)
+        return time.time() - int(head["timestamp"], 16)
+
     def start_blocks(self, catch_up_speed: float = 0) -> None:
-        self.start_process("sequencer", [sys.executable, devnet_sequencer.__file__, self.state["rpc_url"],
-                                         str(self.state["block_ms"]), str(catch_up_speed)])
+        if is_running(self.find_process("sequencer")):
+            raise Failure("the chain is not halted")
+        self.start_process("sequencer", [
+            sys.executable, devnet_sequencer.__file__, self.state["rpc_url"],
+            str(self.state["block_ms"]), str(catch_up_speed)])
 
     def stop_blocks(self) -> None:
         """Transactions stay pending until start_blocks."""

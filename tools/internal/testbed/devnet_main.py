@@ -4,6 +4,9 @@ terminates TLS as the platform's does (Caddy), and for each node a nova-kms, reg
 stand-ins for its enclave's Odyn and Helios. Each node has a network link that can be cut
 (devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
 
+With --sources there is no Helios. Nodes read the chain from three simulated providers, over HTTPS and
+through their link, and clients get the list of these providers.
+
 With --direct nodes are run as somebody does who runs the image himself: their TLS port is published,
 they know their URL, SIGTERM ends them, and they come back with the same wallet.
 
@@ -30,10 +33,11 @@ import devnet_demo  # noqa: E402
 import devnet_disaster  # noqa: E402
 import devnet_env  # noqa: E402
 import devnet_show  # noqa: E402
+import devnet_sources  # noqa: E402
 from devnet_base import ROOT, Failure, Process, is_running, last_line, program, reap, say  # noqa: E402
 from devnet_chain import APP_STATUS, KMS_APP_ID, SAMPLE_APP_ID  # noqa: E402
 from devnet_lib import Devnet  # noqa: E402
-from devnet_sequencer import BLOCK_MS  # noqa: E402
+from devnet_sequencer import BLOCK_MS, CATCH_UP_SPEED  # noqa: E402
 from devnet_ways import Platform  # noqa: E402
 
 Options = argparse.Namespace
@@ -162,6 +166,8 @@ def add_way(parser: argparse.ArgumentParser) -> None:
                         help="where the programs were built (build)")
     parser.add_argument("--call-ms", type=int, default=750, metavar="N",
                         help="how long an eth_call takes for a node on the platform (750)")
+    parser.add_argument("--sources", type=int, nargs="?", const=50, metavar="MS",
+                        help="three chain sources in place of Helios, with this round trip (50)")
     parser.add_argument("--block-ms", type=int, default=BLOCK_MS, metavar="N",
                         help="the chain's block interval (%(default)s)")
     parser.add_argument("--register-after", type=float, default=2, metavar="SECONDS",
@@ -219,6 +225,18 @@ def reload_proxy(net: Devnet, _: Options) -> None:
     net.way.reload()
 
 
+def set_source(net: Devnet, options: Options) -> None:
+    if not net.sources:
+        raise Failure("this devnet has no chain sources; start it with --sources")
+    net.set_fault(net.sources[options.number - 1], options.fault, options.wallet)
+
+
+def speed(text: str) -> float:
+    if not (float(text) == 0 or 1 < float(text) <= 1000):
+        raise argparse.ArgumentTypeError("'%s': it must be above 1 and at most 1000, or 0" % text)
+    return float(text)
+
+
 def changes(do: Do) -> Do:
     """A command of OPERATIONS or FAULTS that changes what devnet.json says."""
     def command(net: Devnet, options: Options) -> None:
@@ -246,6 +264,18 @@ FAULTS: tuple[Command, ...] = (
      obey("cut")),
     ("hang", "drop a node's traffic, but keep its connections open", (NODE,), obey("hang")),
     ("heal", "reconnect a node's network", (NODE,), obey("heal")),
+    ("block-sources", "withhold the chain sources' responses from a node, until heal", (NODE,),
+     obey("withhold " + devnet_sources.NAME_PREFIX)),
+    ("source", "set the fault of a chain source (with --sources)", (
+        ("number", {"type": int, "choices": range(1, devnet_sources.COUNT + 1)}),
+        ("fault", {"choices": [*devnet_sources.FAULTS, "lie"]}),
+        ("--wallet", {"help": "the wallet that lie shows as an active instance of the sample app, "
+                      "even if it is stopped or unregistered (the sample app's own)"})), set_source),
+    ("halt-chain", "stop producing blocks", (), lambda net, o: net.stop_blocks()),
+    ("resume-chain", "produce the missed blocks with their old timestamps, as an OP-stack chain does",
+     (("--speed", {"type": speed, "default": CATCH_UP_SPEED, "metavar": "FACTOR",
+                   "help": "relative to real time; 0 skips the missed blocks (%(default)s)"}),),
+     lambda net, o: net.start_blocks(o.speed)),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),
     ("remove-node", "stop a node, on the chain too, and forget it", (NODE,),

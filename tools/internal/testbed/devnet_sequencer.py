@@ -16,6 +16,7 @@ import urllib.parse
 from typing import Any
 
 BLOCK_MS = int(os.environ.get("NOVA_BLOCK_MS", "200"))
+CATCH_UP_SPEED = 10
 # Otherwise anvil writes the state of each older block to disk, which is a megabyte per second.
 ANVIL_OPTIONS = ("--prune-history", "500")
 

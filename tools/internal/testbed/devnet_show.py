@@ -13,6 +13,7 @@ from devnet_chain import (ADMIN, APP_STATUS, INSTANCE_STATUS, KMS_APP_ID, PROGRA
 from devnet_custody import COUNT, GIVERS, NEEDED, anchor_dir, key_file, other_host, owner_key, share_file
 from devnet_lib import Devnet
 from devnet_safe import signing_program
+from devnet_sources import host_name
 from devnet_ways import Node
 
 Steps = list[tuple[str, list[list[str]]]]
@@ -51,8 +52,8 @@ def commands(net: Devnet) -> Steps:
                   [call("isOperator(address)", n["wallet"]) for n in net.nodes] +
                   [call("getOperators()"), call("masterSecretHash()")]))
     if net.nodes:
-        ctl = [*through(net), shown(state["programs"]["novakmsctl"]), *rpc, "--registry",
-               state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID), "--identity",
+        ctl = [*through(net), shown(state["programs"]["novakmsctl"]), "--rpc-url", net.client_rpc_urls,
+               "--registry", state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID), "--identity",
                shown(state["sample_app"]["key_file"])]
         steps.append(("the sample app", [ctl + ["whoami"], ctl + ["derive", "disk", *KDF]]))
     return steps
@@ -63,7 +64,7 @@ def drill(net: Devnet) -> list[str]:
     state = net.state
     devnet = [shown(ROOT / "tools/devnet")]
     devnet += [] if net.dir == ROOT / "build/devnet" else ["--dir", shown(net.dir)]
-    where = ["NOVAKMS_RPC_URL=" + state["rpc_url"], "NOVAKMS_REGISTRY=" + state["nova_app_registry"],
+    where = ["NOVAKMS_RPC_URL=" + net.client_rpc_urls, "NOVAKMS_REGISTRY=" + state["nova_app_registry"],
              "NOVAKMS_KMS_APP_ID=%d" % KMS_APP_ID, "NOVAKMS_ATTESTATION_ROOT=" + TEST_ROOT,
              "NOVAKMS_ANCHOR_DIR=" + shown(anchor_dir(net.dir))]
     app = ["--identity", shown(state["sample_app"]["key_file"])]
@@ -119,6 +120,8 @@ def places(net: Devnet) -> dict[str, str]:
     if not net.state["direct"]:
         where["caddy"] = "https://*.devnet.test/ at %s" % net.state["caddy"]
         where["proxy"] = "http://%s, which knows these names" % net.state["proxy"]
+    for number, source in enumerate(net.sources, 1):
+        where["source-%d" % number] = "https://%s/, and %s" % (host_name(number), source.plain)
     for node in net.nodes:
         if "url" not in node:
             raise Failure("%s is still starting; try again in a moment" % node["name"])
@@ -201,6 +204,10 @@ def process_status(net: Devnet, process: Process) -> str:
         if node["name"] == process["name"]:
             reason = net.unready(node)
             return "ready" if reason is None else "not ready: " + reason
+    for number, source in enumerate(net.sources, 1):
+        if process["name"] == "source-%d" % number and is_running(process):
+            settings = ["%s=%s" % pair for pair in source.set().items() if pair[1]]
+            return "; ".join(["%d requests" % source.counts()["requests"], *settings])
     return "running" if is_running(process) else "stopped"
 
 

@@ -14,6 +14,7 @@ from devnet_base import ROOT, Failure, http, run
 COUNT = 3
 STYLES = ("geth", "reth", "nethermind")
 READY = "source-sim ready "
+NAME_PREFIX = "rpc.source-"
 CONTROL_S = 60
 FAULTS: dict[str, dict[str, Any]] = {  # Settings of source-sim.
     "ok": {},
@@ -41,9 +42,9 @@ def make_ca(directory: pathlib.Path) -> pathlib.Path:
     return make_certificate(directory / "sources-ca.pem", "-addext", "keyUsage=critical,keyCertSign")
 
 
-def domain(number: int) -> str:
-    """Only the devnet's CONNECT proxies resolve its names."""
-    return "source-%d.test" % number
+def host_name(number: int) -> str:
+    """Only the devnet's CONNECT proxies resolve it."""
+    return "%s%d.test" % (NAME_PREFIX, number)
 
 
 def prepare(ca: pathlib.Path, number: int, upstream: str) -> list[str]:
@@ -53,7 +54,7 @@ def prepare(ca: pathlib.Path, number: int, upstream: str) -> list[str]:
     certificate = make_certificate(
         ca.with_name("source-%d.pem" % number), "-CA", str(ca), "-CAkey", str(ca.with_suffix(".key")),
         "-addext", "basicConstraints=critical,CA:FALSE",
-        "-addext", "subjectAltName=IP:%s,DNS:rpc.%s" % (host, domain(number)))
+        "-addext", "subjectAltName=IP:%s,DNS:%s" % (host, host_name(number)))
     return [sys.executable, str(ROOT / "tools/simulators/source-sim"), "--upstream", upstream,
             "--host", host, "--style", STYLES[(number - 1) % len(STYLES)],
             "--certificate", str(certificate), "--key", str(certificate.with_suffix(".key"))]

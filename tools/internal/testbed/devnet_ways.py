@@ -15,6 +15,7 @@ from devnet_base import (ROOT, Failure, free_ports, http, is_running, last_line,
                          until)
 from devnet_caddy import DOMAIN
 from devnet_chain import CHAIN_ID, KMS_APP_ID
+from devnet_sources import host_name
 
 if TYPE_CHECKING:
     from devnet_lib import Devnet
@@ -34,6 +35,15 @@ def trust_roots(net: Devnet) -> dict[str, str]:
     if "kms_generations" in net.state:
         roots["KMS_GENERATIONS_ADDRESS"] = net.state["kms_generations"]
     return roots
+
+
+def chain_access(net: Devnet, node: Node) -> dict[str, str]:
+    """The sources have names that only a wire resolves, so a node must use its egress proxy."""
+    if not net.sources:
+        return {"HELIOS_RPC_URL": node.get("helios_url", net.state["rpc_url"])}
+    urls = ["https://%s/" % host_name(number) if "wire" in node else source.url
+            for number, source in enumerate(net.sources, 1)]
+    return {"CHAIN_SOURCES": ",".join(urls), "CHAIN_SOURCES_CA_FILE": net.state["sources_ca"]}
 
 
 def program_of(net: Devnet, node: Node) -> str:
@@ -57,8 +67,17 @@ def start_odyn(net: Devnet, node: Node, is_new: bool) -> None:
     node.update(odyn_url=odyn["url"], wallet=odyn["wallet"], tee_pubkey=key)
 
 
+def start_helios(net: Devnet, name: str) -> str:
+    """Returns its URL."""
+    return net.start_server(name, [
+        sys.executable, str(ROOT / "tools/simulators/helios-sim"), "--upstream", net.state["rpc_url"],
+        "--call-ms", str(net.state["call_ms"])], "helios-sim ready url=")
+
+
 def start_wire(net: Devnet, name: str, *options: str) -> dict[str, str]:
     """Gives its ports."""
+    for number, source in enumerate(net.sources, 1):
+        options += "--names", "%s=%s" % (host_name(number).partition(".")[2], source.address)
     words = net.start_server(name, [sys.executable, WIRE, *options], "wire ready ")
     return dict(word.split("=", 1) for word in words.split())
 
@@ -97,7 +116,7 @@ class Direct:
     def start_command(self, node: Node) -> tuple[dict[str, str], list[str]]:
         """What the node reads from its environment, and its command line."""
         environment = {"NODE_URL": node["url"], "ODYN_URL": node["odyn_url"],
-                       "HELIOS_RPC_URL": self.net.state["rpc_url"], **trust_roots(self.net)}
+                       **chain_access(self.net, node), **trust_roots(self.net)}
         if "wire" in node:
             environment["https_proxy"] = "http://" + node["wire"]["proxy"]
         environment.update(self.net.state["settings"])
@@ -164,10 +183,8 @@ class Platform:
     def make_enclave(self, node: Node) -> None:
         """All that is in it but the app."""
         start_odyn(self.net, node, is_new=True)
-        node["helios_url"] = self.net.start_server("helios-%d" % node["number"], [
-            sys.executable, str(ROOT / "tools/simulators/helios-sim"),
-            "--upstream", self.net.state["rpc_url"],
-            "--call-ms", str(self.net.state["call_ms"])], "helios-sim ready url=")
+        if not self.net.sources:
+            node["helios_url"] = start_helios(self.net, "helios-%d" % node["number"])
 
     def launch(self, node: Node) -> None:
         environment, command = self.start_command(node)
@@ -179,7 +196,7 @@ class Platform:
         """The image's variables, among them what a production build has built in, and the proxy's."""
         environment = {
             "NODE_RPC_LISTEN": node["listen"], "NODE_HTTP_LISTEN": node["http"],
-            "ODYN_URL": node["odyn_url"], "HELIOS_RPC_URL": node["helios_url"],
+            "ODYN_URL": node["odyn_url"], **chain_access(self.net, node),
             **trust_roots(self.net), **self.net.state["settings"], **node["settings"]}
         for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY"):
             environment[name] = "http://%s/" % node["wire"]["proxy"]

@@ -31,8 +31,8 @@ def has_application_files(build: str) -> bool:
 class Application:
     """Both of its keys have a retired version 1, and a current version 2."""
 
-    def __init__(self, site: Site) -> None:
-        self.site = site
+    def __init__(self, site: Site, stores: bool = False) -> None:
+        self.site, self.stores = site, stores
         self.is_started = False
         self.ciphertexts: dict[bytes, str] = {}  # One from each step, with its key's name.
         self.retired = b""
@@ -57,9 +57,11 @@ class Application:
         (site.net.dir / "novakms.app").write_text(
             "".join(f"{name}={value}\n" for name, value in settings.items())
             + f"key='{CARDS} xaes-256-gcm {versions}'\nkey='{USERS} secp256k1 per-user {versions}'\n")
+        proxy = {"https_proxy": "http://" + state["proxy"]} if "proxy" in state else {}
         site.net.start_process("agent", [
-            program(site.build, "novakms-agent"), "--app", "novakms.app", "--rpc-url", state["rpc_url"],
-            "--identity", str(site.app)], {**CLIENT_ENVIRONMENT, "NOVAKMS_SOCKET": SOCKET})
+            program(site.build, "novakms-agent"), "--app", "novakms.app", "--identity", str(site.app),
+            "--rpc-url", site.net.client_rpc_urls],
+            {**CLIENT_ENVIRONMENT, **proxy, "NOVAKMS_SOCKET": SOCKET})
         self.retired = eventually(lambda: bytes(call(
             site, site.nodes[0], "KeyService/Encrypt", name=f"{CARDS}@{generation}/xaes-256-gcm",
             version=1).ciphertext))
@@ -72,6 +74,9 @@ class Application:
             signed = conn.call("KeyService/Sign", name=f"{USERS}#{user}", input=DIGEST.encode())
             model.see_user(user, signer(signed.public_key, signed.signature))
         name = f"{CARDS}#{len(self.ciphertexts)}"
+        if self.stores:
+            conn.call("Put", key=name.encode(), value=name.encode(), durability="DURABILITY_QUORUM")
+            model.data.values[name] = name
         made = conn.call("KeyService/Encrypt", name=name, plaintext=name.encode())
         self.ciphertexts[made.ciphertext] = name
         for ciphertext, name in self.ciphertexts.items():

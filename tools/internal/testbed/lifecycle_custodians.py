@@ -39,6 +39,7 @@ def run(site: Site, number: int, words: Sequence[str], is_advised: bool,
     key, url = key_file(site.net.dir, number), site.net.state["rpc_url"]
     own = {"shares": share or f"shares-{number}-of-list-{max(site.version.custodians)}",
            "key.txt": key.name, "$RPC1": url, "$RPC2": other_host(site.nodes[-1].get("helios_url", url))}
+    own.update(zip(("$RPC1", "$RPC2"), (source.plain for source in site.net.sources)))
     return site.ctl(*(own.get(word, word) for word in words), *trust(site), who=key, expect=expect,
                     is_advised=is_advised)
 

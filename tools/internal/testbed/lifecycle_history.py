@@ -75,11 +75,12 @@ APPLICATION = {name: action.weight for name, action in ACTIONS.items() if action
 
 
 def deploy(site: Site, settings: dict[str, str], call_ms: int = 0, register_after_s: float = 0,
-           block_ms: int = BLOCK_MS, has_wires: bool = False) -> None:
+           block_ms: int = BLOCK_MS, has_wires: bool = False, source_ms: int | None = None) -> None:
     """Starts a cluster whose custodians have their shares, with an application and a first backup."""
     site.net.up(argparse.Namespace(
         nodes=0, start=False, wires=has_wires, direct=False, generations=True, build=site.build,
-        set=settings.items(), call_ms=call_ms, register_after=register_after_s, block_ms=block_ms))
+        set=settings.items(), call_ms=call_ms, register_after=register_after_s, block_ms=block_ms,
+        sources=source_ms))
     custodians.write_list(site, site.version)
     custodians.anchor(site, "add", site.version)
     site.await_health(None, site.start(1))

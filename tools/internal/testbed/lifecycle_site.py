@@ -108,7 +108,7 @@ class Site:
         anchors.mkdir(exist_ok=True)
         environment = {
             **CLIENT_ENVIRONMENT, "NOVAKMS_REGISTRY": state["nova_app_registry"],
-            "NOVAKMS_KMS_APP_ID": str(KMS_APP_ID), "NOVAKMS_RPC_URL": state["rpc_url"],
+            "NOVAKMS_KMS_APP_ID": str(KMS_APP_ID), "NOVAKMS_RPC_URL": self.net.client_rpc_urls,
             "NOVAKMS_ANCHOR_DIR": str(anchors)}
         if "proxy" in state:
             environment["https_proxy"] = "http://" + state["proxy"]
