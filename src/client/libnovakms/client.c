@@ -326,6 +326,19 @@ size_t novakms_poll(struct novakms *client, uint32_t timeout_ms) {
     return in_flight(client);
 }
 
+void client_await_members(struct novakms *client, uint32_t timeout_ms) {
+    ASSERT(client->owns_loop);
+    client_members_read(&client->members);
+    client->is_poll_over = false;
+    uv_update_time(client->loop);
+    /* It repeats, because the loop may run a due timer first, and then block. */
+    (void)uv_timer_start(&client->poll_timer, on_poll_over, timeout_ms, 1);
+    while (client->members.is_reading && !client->is_poll_over) {
+        (void)uv_run(client->loop, UV_RUN_ONCE);
+    }
+    (void)uv_timer_stop(&client->poll_timer);
+}
+
 /* ---- Stamps and stubs ---- */
 
 struct novakms_stamp novakms_seen(const struct novakms *client) {

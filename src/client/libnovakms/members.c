@@ -12,6 +12,12 @@
 
 /* ---- Opening ---- */
 
+static void (*adjust_chain_cb)(struct registry_chain_cfg *cfg);
+
+void client_members_adjust_all(void (*adjust_cb)(struct registry_chain_cfg *cfg)) {
+    adjust_chain_cb = adjust_cb;
+}
+
 bool client_members_are_given(const struct novakms_cfg *cfg) {
     return cfg->registry_path != NULL || cfg->rpc_url != NULL;
 }
@@ -65,6 +71,9 @@ static RC open_chain(struct client_members *m, const struct novakms_cfg *cfg, st
         wallet_is_zero(&chain_cfg.nova_app_registry)) {
         return refuse(why, "rpc_url needs registry_address, the address of NovaAppRegistry: 0x and "
                            "40 hex digits");
+    }
+    if (adjust_chain_cb != NULL) {
+        adjust_chain_cb(&chain_cfg);
     }
     return registry_chain_init(&m->source, &chain_cfg, why);
 }

@@ -60,6 +60,11 @@ struct client_members {
     struct status why;
 };
 
+struct registry_chain_cfg;
+/* For novakmsctl: adjust_cb changes how every later client of this process reads the chain. Call it
+ * before other threads start. */
+void client_members_adjust_all(void (*adjust_cb)(struct registry_chain_cfg *cfg));
+
 /* Returns true if cfg names a registry. */
 bool client_members_are_given(const struct novakms_cfg *cfg);
 /* Opens cfg's registry in a zeroed m. Reads a file, but does not contact a chain yet. read_cb(ctx)

@@ -56,6 +56,9 @@ void client_skip_server(struct novakms *client);
 /* For a client of novakms_open_odyn: failed_cb borrows the message of each later call to Odyn that fails. */
 void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why));
 
+/* Reads the registry, and waits up to timeout_ms for that. The client must run its own loop. */
+void client_await_members(struct novakms *client, uint32_t timeout_ms);
+
 /* Returns the client's chain id. */
 uint64_t client_chain_id(const struct novakms *client);
 

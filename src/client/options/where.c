@@ -3,6 +3,7 @@
 #include "options/where.h"
 
 #include "base/text.h"
+#include "ethereum/rpc_urls.h"
 
 /* Returns true if the command line overrides this field's environment variable. --dev-dir overrides
  * everything that its directory supplies, and --server-wallet and a registry override each other.
@@ -66,6 +67,11 @@ static RC check_registry(const struct cli_where *o, struct status *why) {
     if (o->kms_app_id == 0) {
         return FAIL(why, INVALID,
                     "--rpc-url needs --kms-app-id N, the app whose instances are the nodes.");
+    }
+    size_t count = 0;
+    struct status cause = { 0 };
+    if (rpc_urls_check(text_setting(o->rpc_url), &count, &cause).err == E_BAD_CONFIG) {
+        return FAIL(why, INVALID, "--rpc-url: %s.", cause.text);
     }
     return OK;
 }

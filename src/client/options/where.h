@@ -34,7 +34,7 @@ struct cli_where {
     { "server-wallet", "0x...", "NOVAKMS_SERVER_WALLET", (nodes), cli_parse_text, CLI_WHERE(server_wallet), \
       "0x and 40 hex digits", "Trust only nodes with this wallet (or comma-separated wallets)." }, \
     { "rpc-url", "URL", "NOVAKMS_RPC_URL", (nodes), cli_parse_text, CLI_WHERE(rpc_url), "a URL", \
-      "Read the registry on chain, through this JSON-RPC server." }, \
+      "Read the registry on chain, through this JSON-RPC server, or a comma-separated list." }, \
     { "registry", "0x...|FILE", "NOVAKMS_REGISTRY", (chain), cli_parse_text, CLI_WHERE(registry), \
       "an address or a file", \
       "Trust the nodes in this registry: NovaAppRegistry's address, or a file." }, \

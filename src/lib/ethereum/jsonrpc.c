@@ -241,7 +241,7 @@ RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct stat
     const size_t first_idx = rpc->server_idx;
     bool is_slow[RPC_URLS_COUNT_MAX] = { false };
     struct status earlier = { 0 };
-    struct rc rc = OK;
+    struct rc failure = OK;
     for (size_t turn = 0; turn < 2 * count; turn++) {
         const size_t idx = (first_idx + turn) % count;
         if (turn >= count && !is_slow[idx]) {
@@ -252,16 +252,18 @@ RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct stat
             choose(rpc, idx, turn < count);
         }
         *why = (struct status){ 0 };
-        rc = read(ctx, rpc, why);
+        const struct rc rc = read(ctx, rpc, why);
         if (is_final(rpc, rc)) {
             return rc;
         }
         status_complete(why, rc);
+        failure = err_class(failure.err) == ERR_RETRY ? failure : rc;
         is_slow[idx] = rc.err == E_TIMEOUT && rpc->is_quick;
     }
     choose_preferred(rpc);
     status_lead(why, "%s", earlier.text);
-    return rc;
+    why->code = count > 1 ? status_of_err(failure.err) : why->code;
+    return failure;
 }
 
 /* ---- Lifecycle ---- */

@@ -66,8 +66,8 @@ typedef struct rc (*jsonrpc_read_fn)(void *ctx, struct jsonrpc *rpc, struct stat
 /* Calls read for one server after another, starting with the current server, until it returns OK,
  * DENIED (the chain's verdict) or NOMEM. Requests first get JSONRPC_QUICK_MS, so that a server that
  * hangs costs little. If all servers fail, those that timed out are tried again with the full timeout.
- * The server that worked stays current for JSONRPC_CHOICE_MS. Returns the last error; *why also has
- * the earlier errors, unless an observer received them. */
+ * The server that worked stays current for JSONRPC_CHOICE_MS. Returns a transient error if any server
+ * had one. *why has every server's message, except those that an observer has received. */
 RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct status *why);
 
 /* Sleeps. Returns false, without sleeping, if the client was stopped. */

@@ -66,6 +66,9 @@ struct ctl_command {
     ctl_call_fn call;
     enum ctl_identity_use identity;
 
+    /* Accepts an old head, which may hide that a node was revoked. So the command must send no secret, share or
+     * approval, extend no anchor, and declare nothing verified. */
+    bool works_during_halt;
     bool finds_nodes;  /* `ask` has its own rules for the options that name nodes. */
     bool is_custodian; /* --identity is an age identity, and `ask` decides the trust policy. */
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */

@@ -7,6 +7,7 @@
 
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/authorize.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/connect.h"
 #include "novakmsctl/trust/nodes.h"
 
@@ -84,15 +85,13 @@ enum ctl_exit ctl_run(const struct ctl_options *o) {
     struct ctl_trust trust = { 0 };
     struct ctl_options with_trust = *o;
     with_trust.trust = &trust;
+    ctl_chain_setup(o);
     AUTO(ctl_request_close) struct ctl_request submitted = { 0 };
     const enum ctl_exit prepared = ctl_signing_prepare(&with_trust, &submitted);
     if (prepared != CTL_DONE) {
         return prepared;
     }
     const struct ctl_command *c = o->command;
-    if (o->cluster.names_rpc_url && strcmp(c->name, "anchor") != 0) { /* It needs no network. */
-        with_trust.where.rpc_url = ctl_rpc_choose(o->where.rpc_url, &o->where);
-    }
     if (c->run != NULL) {
         return c->run(&with_trust);
     }

@@ -8,6 +8,7 @@
 #include "ethereum/abi.h"
 #include "ethereum/jsonrpc.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 
 /* The calls of one batch. */
 enum { CODE, DOMAIN_SEPARATOR, THRESHOLD, OWNERS };
@@ -48,20 +49,11 @@ static RC read_safe(struct ctl_account *account, const struct jsonrpc_batch *bat
     return OK;
 }
 
-static RC read_kind(struct ctl_account *account, const struct registry_chain_cfg *chain,
-                    struct status *why) {
-    const struct jsonrpc_cfg cfg = { .url = chain->rpc_url,
-                                     .connect_timeout_ms = CHAIN_RPC_CONNECT_TIMEOUT_MS,
-                                     .timeout_ms = chain->timeout_ms,
-                                     .total_ms = chain->timeout_ms + CHAIN_RPC_RETRY_MS,
-                                     .attempt_count_max = CHAIN_RPC_ATTEMPT_COUNT,
-                                     .backoff_ms = CHAIN_RPC_BACKOFF_MS,
-                                     .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
-    AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
+static RC read_kind(void *ctx, struct jsonrpc *rpc, struct status *why) {
+    struct ctl_account *account = ctx;
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     char address[WALLET_TEXT_BYTES];
     const json_t *code = NULL;
-    TRY(jsonrpc_init(&rpc, &cfg, why));
     TRY(jsonrpc_batch_add(&batch, "eth_getCode",
                           json_pack("[s,s]", wallet_format(&account->wallet, address), "latest")));
     TRY(add_view(&batch, address, "domainSeparator()"));
@@ -86,16 +78,15 @@ RC ctl_account_read(struct ctl_account *account, const struct ctl_options *o,
                                       .chain_id = account->chain_id,
                                       .kms_registry = *kms_registry,
                                       .kms_app_id = o->where.kms_app_id,
-                                      .timeout_ms = o->where.timeout_ms == 0
-                                                        ? CHAIN_RPC_TIMEOUT_MS
-                                                        : o->where.timeout_ms };
+                                      .timeout_ms = o->where.timeout_ms };
     AUTO(chain_close) struct chain *chain = NULL;
     TRY(text_read_wallet(text_setting(o->where.registry), &cfg.nova_app_registry));
-    TRY(chain_init(&chain, &cfg, why));
+    TRY(ctl_chain_open(&chain, &cfg, why));
     if (wallet_is_zero(&account->wallet)) {
         TRY(chain_read_owner(chain, &account->wallet, why));
     }
-    TRY(read_kind(account, &cfg, why));
+    TRY(ctl_rpc_run(&o->where, &(struct ctl_rpc_task){ &account->chain_id, read_kind, account },
+                    why));
     account->chain = chain;
     chain = NULL;
     return OK;

@@ -7,104 +7,23 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "base/url.h"
-#include "ethereum/jsonrpc.h"
+#include "ethereum/rpc_urls.h"
 #include "formats/env_settings.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/anchor.h"
-#include "registry/chain.h"
 
-/* A server that takes longer for eth_chainId is passed over. */
-#define PROBE_MS 3000u
-
-/* ---- RPC servers ---- */
-
-bool ctl_rpc_next(struct span *list, char url[static CTL_CLUSTER_URL_BYTES]) {
-    struct span item = SPAN_EMPTY;
-    if (!text_next(list, &item)) {
-        return false;
-    }
-    /* A comma that no other URL follows is part of this one. */
-    for (struct span rest = *list, more = SPAN_EMPTY; text_next(&rest, &more); *list = rest) {
-        if (text_find(more, "http://").len == more.len ||
-            text_find(more, "https://").len == more.len) {
-            break;
-        }
-        item.len = (size_t)(more.ptr - item.ptr) + more.len;
-    }
-    ASSERT(item.len < CTL_CLUSTER_URL_BYTES);
-    memcpy(url, item.ptr, item.len);
-    url[item.len] = '\0';
-    return true;
-}
+/* ---- The file ---- */
 
 static bool read_urls(struct span value, void *field) {
-    char url[CTL_CLUSTER_URL_BYTES];
-    struct url_parts parts;
+    struct status why = { 0 };
     size_t count = 0;
     if (value.len == 0 || value.len >= CTL_CLUSTER_URL_BYTES) {
         return false;
     }
     memcpy(field, value.ptr, value.len);
     ((char *)field)[value.len] = '\0';
-    for (; ctl_rpc_next(&value, url); count++) {
-        if (url_parse(url, &parts).err != E_OK) {
-            return false;
-        }
-    }
-    return count > 0;
+    return rpc_urls_check(value, &count, &why).err == E_OK;
 }
-
-RC ctl_rpc_chain_id(struct jsonrpc *rpc, uint64_t *out, struct status *why) {
-    AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
-    const json_t *result = NULL;
-    TRY(jsonrpc_batch_add(&batch, "eth_chainId", json_array()));
-    TRY(jsonrpc_send(rpc, &batch, why));
-    TRY(jsonrpc_batch_result(&batch, 0, &result, why));
-    return jsonrpc_quantity(result, out);
-}
-
-static RC probe(const char *url, const struct cli_where *where, struct status *why) {
-    const uint32_t ms =
-        where->timeout_ms != 0 && where->timeout_ms < PROBE_MS ? where->timeout_ms : PROBE_MS;
-    const struct jsonrpc_cfg cfg = { .url = url,
-                                     .connect_timeout_ms = ms,
-                                     .timeout_ms = ms,
-                                     .total_ms = ms,
-                                     .attempt_count_max = 1,
-                                     .backoff_ms = CHAIN_RPC_BACKOFF_MS,
-                                     .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
-    AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
-    uint64_t chain_id = 0;
-    TRY(jsonrpc_init(&rpc, &cfg, why));
-    TRY(ctl_rpc_chain_id(rpc, &chain_id, why));
-    if (where->chain_id != 0 && chain_id != where->chain_id) {
-        return FAIL(why, INVALID, "it has chain %" PRIu64, chain_id);
-    }
-    return OK;
-}
-
-const char *ctl_rpc_choose(const char *urls, const struct cli_where *where) {
-    static char chosen[CTL_CLUSTER_URL_BYTES];
-    char next[CTL_CLUSTER_URL_BYTES];
-    struct span list = span_str(urls);
-    (void)ctl_rpc_next(&list, chosen);
-    while (ctl_rpc_next(&list, next)) {
-        char shown[URL_SHOWN_BYTES];
-        struct status why = { 0 };
-        const struct rc rc = probe(chosen, where, &why);
-        if (rc.err == E_OK) {
-            break;
-        }
-        status_complete(&why, rc);
-        ctl_warn("warning: trying the next RPC server after %s: %s.", url_show(chosen, shown),
-                 why.text);
-        memcpy(chosen, next, strlen(next) + 1);
-    }
-    return chosen;
-}
-
-/* ---- The file ---- */
 
 #define FIELD(name) offsetof(struct ctl_cluster_file, name)
 
@@ -115,7 +34,9 @@ static const struct env_setting rows[] = {
     { "kms_app_id", FIELD(kms_app_id), env_read_number, "a positive number", false },
     { "kms_registry", FIELD(kms_registry), env_read_address, "a contract's address", false },
     { "kms_generations", FIELD(kms_generations), env_read_address, "a contract's address", true },
-    { "rpc_url", FIELD(rpc_url), read_urls, "one or more http or https URLs, in at most 1023 bytes",
+    { "rpc_url", FIELD(rpc_url), read_urls,
+      "one or more http or https URLs, separated by commas, each with one \"://\", in at most 1023 "
+      "bytes",
       false },
 };
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))

@@ -32,16 +32,6 @@ struct cli_where;
 RC ctl_cluster_file_compare(const struct ctl_cluster_file *file, const struct cli_where *where,
                             struct status *why);
 
-/* Removes the next URL from a list that commas or whitespace separate, and that is shorter than
- * CTL_CLUSTER_URL_BYTES. Returns false if none is left. */
-bool ctl_rpc_next(struct span *list, char url[static CTL_CLUSTER_URL_BYTES]);
-/* Returns the first of the URLs whose server responds with where->chain_id, if that is set. Warns of each server
- * that it passes over. The last server is not asked, so a single URL costs no request. The result is static. */
-const char *ctl_rpc_choose(const char *urls, const struct cli_where *where);
-struct jsonrpc;
-/* Asks a server for its chain. Has the errors of jsonrpc_send. */
-RC ctl_rpc_chain_id(struct jsonrpc *rpc, uint64_t *out, struct status *why);
-
 /* Returns the name of the entry that these addresses contradict, or NULL. An empty address and a missing entry
  * contradict nothing. Accepts NULL for the file. */
 const char *ctl_cluster_file_mismatch(const struct ctl_cluster_file *file, struct span kms_registry,
@@ -55,7 +45,7 @@ struct ctl_cluster_source {
     const char *path;
     const struct ctl_cluster_file *file; /* Static memory. NULL: no file is in use. */
     bool names_cluster;                  /* The user's own options do not name this cluster. */
-    bool names_rpc_url; /* where.rpc_url is the file's list, or the server chosen from it. */
+    bool names_rpc_url;                  /* where.rpc_url is the file's list. */
 };
 
 struct ctl_options;

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 
 /* ---- Opening ---- */
@@ -59,6 +60,7 @@ enum novakms_code ctl_connect(const struct ctl_trust *trust,
         ASSERT(connection->evidence != NULL);
         client_trust_anybody(*out);
     }
+    ctl_chain_await_members(*out, &connection->cfg);
     return NOVAKMS_OK;
 }
 

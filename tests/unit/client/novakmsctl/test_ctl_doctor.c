@@ -130,6 +130,9 @@ CHANGE(no_voters, n->voter_count = 0)
 CHANGE(no_pages, n->traits &= ~(unsigned)HAS_PAGES; n->verdicts[TOPIC_NO_PAGES] = CTL_FAILS)
 CHANGE(stale, n->verdicts[TOPIC_CHAIN_STALE] = CTL_FAILS)
 CHANGE(slow, stale(n); survey.ignores[TOPIC_CHAIN_STALE] = true)
+CHANGE(old_head, slow(n); survey.is_head_old = true)
+CHANGE(halted, stale(n); n->verdicts[TOPIC_CHAIN_HALTED] = CTL_FAILS)
+CHANGE(halt_ignored, halted(n); slow(n))
 CHANGE(old_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->version_id == 1 ? CTL_FAILS : CTL_PASSES)
 CHANGE(third_slow, slow(n); n->verdicts[TOPIC_CHAIN_STALE] = n->id == 3 ? CTL_FAILS : CTL_PASSES)
 CHANGE(old_release, survey.ignores[TOPIC_ATTESTATION_MISSING] = true;
@@ -197,6 +200,11 @@ static struct row {
     { DOCTOR, "E", "1W 1W 1W", no_custodians, "no-custodians" },
     { DOCTOR, "E", "1W 1W 1W", unequal, "memory-differs" },
     { DOCTOR, "E", "1W 1W 1W", stale, "chain-stale" },
+    { DOCTOR, "E", "1W 1W 1W", halted, "chain-halted" },
+    { DOCTOR, "E", "1W 1W 1W", old_head, "chain-halted" },
+    { RECOVER, "E", "1W 1W 1W 1g", old_head, "chain-halted backup" },
+    { RECOVER, "E", "1Sus", old_head, "chain-halted backup" },
+    { TO_2, "EE", "1W 1W 1W", halt_ignored, "deploy anchor" },
     { DOCTOR, "E", "1W 1W 1W", no_pages, "pages-unreadable" },
     { DOCTOR, "E", "1W 1W 1W 1W", three_voters, "voters-unsettled" },
     { DOCTOR, "E", "1W 1W 1W 1W", forged, "attestation-failed" },
@@ -588,8 +596,23 @@ static void test_the_last_copy_of_a_generation_is_not_given_up(void **state) {
     }
 }
 
+static void test_an_old_head_allows_no_transaction(void **state) {
+    (void)state;
+    const struct ctl_change revocation = { CTL_REVOKE_VERSION, 1 };
+    for (int is_old = 0; is_old <= 1; is_old++) {
+        build("EE", "2W 2W 2W 2g");
+        survey.is_head_old = is_old == 1;
+        const struct ctl_set gone = ctl_select(&survey, IS_GONE, 0);
+        struct ctl_item *item = ctl_report_add(&report, TOPIC_STOP, NULL, "Any step.");
+        (void)ctl_offer_stops(item, &survey, &gone);
+        (void)ctl_offer_version(item, &survey, revocation);
+        assert_int_equal(item->change_count, survey.is_head_old ? 0 : 2);
+    }
+}
+
 int main(void) {
-    struct CMUnitTest tests[8 + ROW_COUNT] = {
+    struct CMUnitTest tests[9 + ROW_COUNT] = {
+        cmocka_unit_test(test_an_old_head_allows_no_transaction),
         cmocka_unit_test(test_starting_instances_are_not_deployed_again),
         cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
         cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
@@ -600,7 +623,7 @@ int main(void) {
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[8 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[9 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

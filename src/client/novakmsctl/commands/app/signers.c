@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
@@ -216,7 +217,7 @@ static RC read_chain(const struct ctl_options *o, const struct wallet *generatio
                                             .confirmation_count = 1, /* All entries count here. */
                                             .timeout_ms = o->where.timeout_ms };
     AUTO(chain_close) struct chain *chain = NULL;
-    TRY(chain_init(&chain, &cfg, why));
+    TRY(ctl_chain_open(&chain, &cfg, why));
     TRY(chain_read_cluster(chain, &out->cluster, why));
     return wallet_is_zero(generations) ? OK : chain_read_generations(chain, &out->generations, why);
 }

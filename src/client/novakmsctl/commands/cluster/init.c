@@ -16,13 +16,14 @@
 #include "novakmsctl/commands/cluster/build_files.h"
 #include "novakmsctl/commands/cluster/probe.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "registry/chain.h"
 #include "registry/chain_inventory.h"
 #include "registry/contracts.h"
 
 struct discovery {
     struct ctl_cluster_file file;
-    const char *rpc_url; /* The server that is read, out of the file's. */
+    const struct ctl_contract_options *given;
     struct wallet owner;
     bool is_new;                /* KMSRegistry has no hash of a master secret. */
     struct ctl_sources sources; /* Zero without --chain-sources. */
@@ -142,26 +143,23 @@ static RC read_registry(struct jsonrpc *rpc, struct discovery *d, struct status 
     return read_address(rpc, registry, ABI_NOVA_APP_REGISTRY, &d->file.app_registry, why);
 }
 
+static RC read_contracts(void *ctx, struct jsonrpc *rpc, struct status *why) {
+    struct discovery *d = ctx;
+    TRY(find_registry(rpc, d->given, &d->file.kms_registry, why));
+    return read_registry(rpc, d, why);
+}
+
 static RC discover(const struct ctl_options *o, struct discovery *d, struct status *why) {
     const struct span url = text_setting(o->where.rpc_url);
-    const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
-    struct jsonrpc_cfg cfg = { .connect_timeout_ms = ms,
-                               .timeout_ms = ms,
-                               .total_ms = ms,
-                               .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
-                               .backoff_ms = CHAIN_RPC_BACKOFF_MS,
-                               .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
-    AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
     struct writer copy = { (uint8_t *)d->file.rpc_url, 0, CTL_CLUSTER_URL_BYTES - 1 };
     if (write_span(&copy, url).err != E_OK || strchr(d->file.rpc_url, '\'') != NULL) {
         return FAIL(why, INVALID, "--rpc-url must have at most 1023 bytes, and %%27 for a quote");
     }
     d->file.kms_generations = o->contracts.kms_generations;
-    cfg.url = d->rpc_url = ctl_rpc_choose(d->file.rpc_url, &o->where);
-    TRY(jsonrpc_init(&rpc, &cfg, why));
-    TRY(ctl_rpc_chain_id(rpc, &d->file.chain_id, why));
-    TRY(find_registry(rpc, &o->contracts, &d->file.kms_registry, why));
-    TRY(read_registry(rpc, d, why));
+    d->file.chain_id = o->where.chain_id;
+    d->given = &o->contracts;
+    TRY(ctl_rpc_run(&o->where, &(struct ctl_rpc_task){ &d->file.chain_id, read_contracts, d },
+                    why));
     if (ctl_cluster_file_compare(&d->file, &o->where, why).err != E_OK) {
         status_lead(why, "the server reports ");
         return ERR(INVALID);
@@ -172,7 +170,7 @@ static RC discover(const struct ctl_options *o, struct discovery *d, struct stat
 /* Only warns, because the app's form may still change. KMSRegistry's app id cannot. */
 static void check_app(const struct ctl_options *o, const struct discovery *d) {
     const struct ctl_cluster_file *file = &d->file;
-    const struct registry_chain_cfg cfg = { .rpc_url = d->rpc_url,
+    const struct registry_chain_cfg cfg = { .rpc_url = file->rpc_url,
                                             .chain_id = file->chain_id,
                                             .nova_app_registry = file->app_registry,
                                             .members_only = true,
@@ -181,7 +179,7 @@ static void check_app(const struct ctl_options *o, const struct discovery *d) {
     static struct chain_inventory inventory;
     AUTO(chain_close) struct chain *chain = NULL;
     struct status why = { 0 };
-    struct rc rc = chain_init(&chain, &cfg, &why);
+    struct rc rc = ctl_chain_open(&chain, &cfg, &why);
     rc = rc.err == E_OK ? chain_read_inventory(chain, &inventory, &why) : rc;
     if (rc.err == E_OK && !wallet_equal(&inventory.app.dapp_contract, &file->kms_registry)) {
         rc = FAIL(&why, INVALID, "its dappContract is not this KMSRegistry");
@@ -235,17 +233,6 @@ static bool save(const char *path, const struct ctl_cluster_file *file) {
         return false;
     }
     return true;
-}
-
-static bool may_have_api_key(struct span list) {
-    char url[CTL_CLUSTER_URL_BYTES];
-    struct url_parts parts;
-    while (ctl_rpc_next(&list, url)) {
-        if (url_parse(url, &parts).err == E_OK && !parts.is_origin) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* ---- The report ---- */
@@ -352,7 +339,7 @@ enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
     if (!save(path, &d.file)) {
         return CTL_OTHER;
     }
-    if (may_have_api_key(span_str(d.file.rpc_url))) {
+    if (ctl_rpc_may_have_api_key(d.file.rpc_url)) {
         ctl_warn("warning: the file has the whole RPC URL. If that contains an API key, replace it "
                  "before you share the file.");
     }

@@ -13,6 +13,7 @@
 #include "novakmsctl/commands/custodian/settings.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
 
@@ -76,7 +77,7 @@ static RC read_inventory(struct sync *s, struct status *why) {
                                             .kms_app_id = o->trust->cluster.kms_app_id,
                                             .timeout_ms = o->where.timeout_ms };
     AUTO(chain_close) struct chain *chain = NULL;
-    TRY(chain_init(&chain, &cfg, why));
+    TRY(ctl_chain_open(&chain, &cfg, why));
     return chain_read_inventory(chain, &s->inventory, why);
 }
 

@@ -496,7 +496,47 @@ bool ctl_check_app(const struct ctl_survey *s, struct ctl_report *r) {
     return true;
 }
 
+static void advise_on_halt(struct ctl_item *item, const struct ctl_survey *s) {
+    const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
+    ctl_item_advise(item,
+                    "Save the data now, and restart no node. Check on a block explorer whether the "
+                    "chain advances: if so, use other servers, and otherwise wait.");
+    if (ctl_select(s, IS_WORKING, LACKS_MAJORITY).count > 0) {
+        ctl_item_backup(item);
+    } else {
+        ctl_item_save(item, s, &holders);
+    }
+}
+
+bool ctl_check_old_head(const struct ctl_survey *s, struct ctl_report *r) {
+    if (s->is_head_old) {
+        advise_on_halt(ctl_report_add(r, TOPIC_CHAIN_HALTED, NULL,
+                                      "The chain has halted, or your RPC servers are behind. Nodes "
+                                      "that serve: %u of %zu.",
+                                      ctl_select(s, IS_WORKING, 0).count, s->count),
+                       s);
+    }
+    return s->is_head_old;
+}
+
+/* This command sees new blocks, so the nodes are in effect stale, and the operator may ignore that. */
+static bool check_reported_halt(const struct ctl_survey *s, struct ctl_report *r) {
+    const struct ctl_set halted = ctl_failing(s, TOPIC_CHAIN_HALTED);
+    if (halted.count == 0 || s->ignores[TOPIC_CHAIN_STALE]) {
+        return false;
+    }
+    advise_on_halt(
+        ctl_report_add(
+            r, TOPIC_CHAIN_HALTED, &halted,
+            "These nodes' chain sources report a halt, but your RPC server has a recent block."),
+        s);
+    return true;
+}
+
 bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
+    if (ctl_check_old_head(s, r)) {
+        return true;
+    }
     if (!s->is_app_active) {
         struct ctl_item *item = ctl_report_add(r, TOPIC_APP_INACTIVE, NULL,
                                                "The KMS app is not ACTIVE in the registry.");
@@ -521,8 +561,9 @@ bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
     }
     const bool is_changed = ctl_check_kept_secret(s, r);
     if (ctl_select(s, IS_WORKING, 0).count > 0) {
-        return check_sides(s, r) || ctl_check_verdicts(s, r, TOPIC_CHAIN_STALE) ||
-               check_majority(s, r) || check_generation(s, r) || is_changed;
+        return check_sides(s, r) || check_reported_halt(s, r) ||
+               ctl_check_verdicts(s, r, TOPIC_CHAIN_STALE) || check_majority(s, r) ||
+               check_generation(s, r) || is_changed;
     }
     if (!check_stranded(s, r) && !check_generation(s, r) && !check_not_started(s, r)) {
         report_no_service(s, r);
@@ -580,7 +621,8 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
 }
 
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
-    if (ctl_check_app(s, r) || ctl_check_declarations(s, r) || ctl_check_outage(s, r)) {
+    if (ctl_check_old_head(s, r) || ctl_check_app(s, r) || ctl_check_declarations(s, r) ||
+        ctl_check_outage(s, r)) {
         return;
     }
     ctl_check_members(s, r);

@@ -509,6 +509,7 @@ static void check_origin(const struct ctl_survey *s, struct ctl_report *r) {
 }
 
 void ctl_check_new_cluster(const struct ctl_survey *s, struct ctl_report *r) {
+    (void)ctl_check_old_head(s, r);
     check_origin(s, r);
     (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_FAILED);
     (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_MISSING);

@@ -20,6 +20,8 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
 bool ctl_check_app(const struct ctl_survey *s, struct ctl_report *r);
 /* Acts on --give-up, and refuses a --gone that is evidently wrong. */
 bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r);
+/* Reports that this command's RPC servers have no fresh block. That precludes every step but a backup. */
+bool ctl_check_old_head(const struct ctl_survey *s, struct ctl_report *r);
 /* Finds the most urgent reason for which calls fail, or are about to. */
 bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r);
 bool ctl_check_unreachable(const struct ctl_survey *s, struct ctl_report *r);

@@ -152,6 +152,9 @@ static const char *obstacle_of(const struct ctl_survey *s, size_t idx, const str
 
 static const char *first_obstacle(const struct ctl_survey *s, const struct ctl_set *set,
                                   bool assumes_saved) {
+    if (s->is_head_old) {
+        return "the registry's current state is unknown";
+    }
     const char *obstacle =
         ctl_failing(s, TOPIC_TAKEOVER).count > 0 ? "a takeover is under way" : NULL;
     for (size_t i = 0; i < s->count && obstacle == NULL; i++) {
@@ -210,7 +213,7 @@ static bool is_safe(const struct ctl_survey *s, struct ctl_change change) {
 bool ctl_offer_version(struct ctl_item *item, const struct ctl_survey *s,
                        struct ctl_change change) {
     ASSERT(change.kind != CTL_STOP_INSTANCE);
-    if (s->unexamined_count > 0 || !is_safe(s, change)) {
+    if (s->is_head_old || s->unexamined_count > 0 || !is_safe(s, change)) {
         return false;
     }
     add(item, change);

@@ -12,6 +12,7 @@
 #include "novakmsctl/commands/doctor/report.h"
 #include "novakmsctl/commands/doctor/responses.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/evidence.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
@@ -33,7 +34,7 @@ static RC open_chain(const struct ctl_options *o, struct wallet kms_registry, st
                                             .members_only = wallet_is_zero(&kms_registry),
                                             .kms_app_id = cluster.kms_app_id,
                                             .timeout_ms = o->where.timeout_ms };
-    return chain_init(out, &cfg, why);
+    return ctl_chain_open(out, &cfg, why);
 }
 
 static RC read_contract(const struct ctl_options *o, struct wallet address, struct ctl_survey *s,
@@ -233,6 +234,7 @@ RC ctl_observe(const struct ctl_options *o, struct ctl_nodes *nodes, struct ctl_
         return rc; /* Those two mean that the app names no KMSRegistry, which is a finding. */
     }
     *why = (struct status){ 0 };
+    s->is_head_old = ctl_chain_take_halt();
 
     ctl_nodes_close(nodes);
     nodes->wants_evidence = true;

@@ -110,7 +110,11 @@ static void note_status(struct ctl_instance *node, const Novakms__V1__GetStatusR
     for (size_t i = 0; i < status->n_degraded; i++) {
         const Novakms__V1__Degradation *d = status->degraded[i];
         mark(node, LACKS_MAJORITY, strcmp(d->cause, "majority_lost") == 0);
-        if (strcmp(d->cause, "chain_stale") == 0) {
+        const bool is_halted = strcmp(d->cause, "chain_halted") == 0;
+        if (is_halted) {
+            judge(node, TOPIC_CHAIN_HALTED, true);
+        }
+        if (is_halted || strcmp(d->cause, "chain_stale") == 0) {
             judge(node, TOPIC_CHAIN_STALE, true);
         }
         if (strcmp(d->cause, "odyn_unreachable") == 0) {

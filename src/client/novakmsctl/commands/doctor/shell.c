@@ -9,6 +9,7 @@
 #include "novakmsctl/commands/doctor/doctor.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/trust.h"
 
 #define PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789,.-_:/"
@@ -39,7 +40,6 @@ static void print_number(FILE *out, const char *name, uint64_t number) {
 }
 
 static void print_cluster(FILE *out, const struct ctl_options *o) {
-    struct url_parts url;
     if (o->cluster.file != NULL) {
         print_option(out, "cluster", o->cluster.path);
     } else {
@@ -51,7 +51,7 @@ static void print_cluster(FILE *out, const struct ctl_options *o) {
         return;
     }
     /* The rest of a URL may be an API key, and cron mails this output. */
-    if (url_parse(o->where.rpc_url, &url).err == E_OK && url.is_origin) {
+    if (!ctl_rpc_may_have_api_key(o->where.rpc_url)) {
         print_option(out, "rpc-url", o->where.rpc_url);
     } else {
         (void)fputs(" --rpc-url \"$RPC_URL\"", out);

@@ -112,6 +112,7 @@ struct ctl_version {
 /* About 1.7 MiB, so keep it on the heap. */
 struct ctl_survey {
     uint64_t now_unix_s;
+    bool is_head_old; /* No RPC server has a fresh block, so the registry may have changed since. */
     bool is_app_active;
     struct wallet app_owner;
     bool is_app_owner_key; /* It is known not to be a contract. */

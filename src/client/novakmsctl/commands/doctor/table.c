@@ -115,6 +115,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
         .finds_nodes = true,
         .ask = ctl_doctor,
+        .works_during_halt = true,
     },
     {
         .name = "upgrade",
@@ -146,6 +147,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
         .finds_nodes = true,
         .ask = ctl_doctor,
+        .works_during_halt = true,
     },
 };
 

@@ -31,6 +31,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "Its keys and backups are unavailable, and new nodes may not serve.") \
     X(DATA_LOST, "awaiting-restore", CRITICAL, "recovery", "Calls for data, named keys and secrets fail.") \
     X(NO_SERVICE, "no-node-serves", CRITICAL, "runbooks/node-out-of-service", "Calls for data fail.") \
+    X(CHAIN_HALTED, "chain-halted", CRITICAL, "runbooks/chain-halted", \
+      "No node can be replaced, nobody can be revoked, and nodes serve only for a limited time.") \
     X(CHAIN_STALE, "chain-stale", CRITICAL, "runbooks/slow-light-client", \
       "A node leaves service when its view of the chain expires.") \
     X(MAJORITY_LOST, "majority-lost", CRITICAL, "runbooks/quorum-lost", \

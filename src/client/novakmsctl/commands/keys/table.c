@@ -246,6 +246,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_disable,
         .run = run_as_app_or_owner,
+        .works_during_halt = true,
     },
     {
         .name = "key enable",
@@ -278,6 +279,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_show,
         .run = run_as_app_or_owner,
+        .works_during_halt = true,
     },
     {
         .name = "key list",
@@ -292,6 +294,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_list,
         .run = run_as_app_or_owner,
+        .works_during_halt = true,
     },
     {
         .name = "public-key",

@@ -21,7 +21,8 @@ static bool parse_confirmed(const char *text, void *field) {
 static const struct cli_option options[] = {
     { "chain-rpc", "URL", NULL, 0, parse_chain_rpc, CTL_FIELD(recovery.chain_rpc),
       "a URL, and be given twice",
-      "A JSON-RPC server of the chain. Give two independent hosts; both must agree." },
+      "A JSON-RPC server of the chain, or a list. Give it twice, with different hosts; both must "
+      "agree." },
     { "without-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.without_text), "",
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "switch-branch", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.switches_branch), "",
@@ -85,6 +86,7 @@ static const struct ctl_command commands[] = {
         .example = "recovery status --json",
         .option_sets = CTL_CONNECTION_OPTIONS,
         .ask = ctl_recovery_status,
+        .works_during_halt = true,
     },
     {
         .name = "recovery fetch",

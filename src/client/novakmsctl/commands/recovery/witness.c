@@ -11,7 +11,9 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "ethereum/rpc_urls.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 
 /* One server may have a block before the other. */
@@ -19,12 +21,11 @@
 
 /* ---- The servers ---- */
 
-/* Reads the option's host, without a trailing dot. */
-static bool read_host(const char *option, struct url_parts *out) {
-    const struct span text = text_setting(option);
-    char *url = strndup((const char *)text.ptr, text.len);
-    bool ok = url != NULL && url_parse(url, out).err == E_OK;
-    free(url);
+/* Removes the next server from a list, and reads its host, without a trailing dot. */
+static bool next_host(struct span *list, struct url_parts *out) {
+    struct span url = SPAN_EMPTY;
+    struct status why = { 0 };
+    const bool ok = rpc_urls_next(list, &url) && rpc_urls_parse(url, out, &why).err == E_OK;
     size_t len = ok ? strlen(out->host) : 0;
     if (len > 0 && out->host[len - 1] == '.') {
         out->host[len - 1] = '\0';
@@ -32,24 +33,42 @@ static bool read_host(const char *option, struct url_parts *out) {
     return ok;
 }
 
+static bool has_host(struct span list, const char *host) {
+    struct url_parts url;
+    while (next_host(&list, &url)) {
+        if (strcmp(url.host, host) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool ctl_witnesses_are_distinct(const struct ctl_options *o) {
-    struct url_parts urls[CTL_CHAIN_RPC_COUNT];
+    struct url_parts url;
     if (o->recovery.chain_rpc[1] == NULL) {
         ctl_complain(
             "recovery give needs two independent servers of the chain, as both must agree: "
             "--chain-rpc URL --chain-rpc URL.");
         return false;
     }
-    if (!read_host(o->recovery.chain_rpc[0], &urls[0]) ||
-        !read_host(o->recovery.chain_rpc[1], &urls[1])) {
-        ctl_complain("--chain-rpc must be an http or https URL.");
-        return false;
+    for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
+        struct status why = { 0 };
+        size_t count = 0;
+        if (rpc_urls_check(text_setting(o->recovery.chain_rpc[i]), &count, &why).err != E_OK) {
+            ctl_complain("--chain-rpc must be an http or https URL, or a list of them: %s.",
+                         why.text);
+            return false;
+        }
     }
-    if (strcmp(urls[0].host, urls[1].host) == 0) {
-        ctl_complain("both --chain-rpc URLs have the host %s. Use two different hosts, run by "
-                     "different providers.",
-                     urls[0].host);
-        return false;
+    /* Any server of a list may come to speak for it, so the two lists must share no host. */
+    struct span first = text_setting(o->recovery.chain_rpc[0]);
+    while (next_host(&first, &url)) {
+        if (has_host(text_setting(o->recovery.chain_rpc[1]), url.host)) {
+            ctl_complain("both --chain-rpc URLs have the host %s. Use two different hosts, run by "
+                         "different providers.",
+                         url.host);
+            return false;
+        }
     }
     return true;
 }
@@ -65,7 +84,7 @@ RC ctl_witness_open(struct chain **out, const char *url, const struct share_text
                                             .kms_generations = text->kms_generations,
                                             .kms_app_id = text->kms_app_id,
                                             .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT };
-    return chain_init(out, &cfg, why);
+    return ctl_chain_open(out, &cfg, why);
 }
 
 RC ctl_witness_check_cluster(const char *url, const struct share_text *text, struct status *why) {

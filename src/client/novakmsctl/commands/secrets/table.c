@@ -66,6 +66,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_secret_list,
         .identity = CTL_IDENTITY_SIGNS,
+        .works_during_halt = true,
     },
     {
         .name = "secret delete",

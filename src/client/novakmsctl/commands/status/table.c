@@ -13,6 +13,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_usage,
         .identity = CTL_IDENTITY_CALLS,
+        .works_during_halt = true,
     },
     {
         .name = "status",
@@ -23,6 +24,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_status,
         .identity = CTL_IDENTITY_MAY_CALL,
+        .works_during_halt = true,
     },
     {
         .name = "nodes",
@@ -33,6 +35,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_members,
         .identity = CTL_IDENTITY_MAY_CALL,
+        .works_during_halt = true,
     },
 };
 

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""novakmsctl behind RPC servers that fail, lag, are slow or report a halt. The node reads the true chain."""
+from __future__ import annotations
+
+import http.server
+import json
+import pathlib
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from chain import post
+from devnet_custody import other_host
+from test_approval import World
+from test_cluster_file import FileUser
+from users import small_world
+
+Json = dict[str, Any]
+Rule = Callable[[Json, Json], "int | None"]  # Edits a call's response, or returns an HTTP status.
+
+
+class Provider(http.server.ThreadingHTTPServer):
+    def __init__(self, upstream: str) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.upstream, self.url = upstream, f"http://127.0.0.1:{self.server_port}/v2/FIRST"
+        self.rule: Rule = lambda call, response: None
+        self.paths: set[str] = set()
+
+    def handle_error(self, *_: object) -> None:
+        """A client may have given up."""
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    server: Provider
+
+    def do_POST(self) -> None:
+        self.server.paths.add(self.path)
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        calls = request if isinstance(request, list) else [request]
+        responses = [post(self.server.upstream, call) for call in calls]
+        self.send_response(max(self.server.rule(*pair) or 200 for pair in zip(calls, responses)))
+        self.end_headers()
+        self.wfile.write(json.dumps(responses if calls is request else responses[0]).encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def limited(call: Json, _: Json) -> int:
+    return 429 if call["method"] == "eth_call" else 200
+
+
+def behind(call: Json, response: Json) -> None:
+    if call["method"] == "eth_getBlockByNumber":
+        response["result"]["timestamp"] = hex(int(response["result"]["timestamp"], 16) - 7200)
+
+
+def other_chain(call: Json, response: Json) -> None:
+    if call["method"] == "eth_chainId":
+        response["result"] = "0x1"
+
+
+@pytest.fixture(scope="module")
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    with small_world(tmp_path_factory.mktemp("world")) as made:
+        yield made
+
+
+@pytest.fixture
+def user(world: World, tmp_path: pathlib.Path) -> FileUser:
+    return FileUser(world, tmp_path)
+
+
+@pytest.fixture
+def provider(user: FileUser) -> Iterator[Provider]:
+    with Provider(user.rpc[1]) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.mark.parametrize("rule", [limited, behind, other_chain])
+def test_a_failed_read_moves_on(world: World, user: FileUser, provider: Provider, rule: Rule) -> None:
+    provider.rule = rule
+    state = world.cluster.net.state
+    urls = "--rpc-url", f"{provider.url},{provider.upstream}/?SECOND"
+    for words, code in ((("nodes",), 0), (("recovery", "status"), 0), (("doctor",), 1), (
+            ("cluster", "init", "new", "--chain-id", state["chain_id"], "--kms-registry", state["kms_registry"]), 0)):
+        done = user.run(*words, *urls, code=code)
+        assert done.stderr.count(f"next RPC server after http://127.0.0.1:{provider.server_port}/") == 1
+        assert not any(word in done.stdout + done.stderr for word in ("FIRST", "SECOND", "halted", "check app"))
+    assert provider.paths == {"/v2/FIRST"}
+
+
+@pytest.mark.parametrize("rest", [";http://127.0.0.1:1/SECOND", ",wss://127.0.0.1:1/SECOND"])
+def test_a_mistyped_list_is_sent_to_nobody(user: FileUser, provider: Provider, rest: str) -> None:
+    for command, code in ("nodes", 2), ("doctor", 5):
+        error = user.run(command, "--rpc-url", provider.url + rest, code=code).stderr
+        assert "URL" in error and "SECOND" not in error
+    user.change("rpc_url", provider.url + rest)
+    assert "commas" in user.run("nodes", code=2).stderr
+    assert not provider.paths
+
+
+def test_a_server_may_take_longer_than_a_call(user: FileUser, provider: Provider) -> None:
+    delays_s = [10.5]
+
+    def slow(call: Json, _: Json) -> None:
+        if call["method"] == "eth_call" and delays_s:
+            threading.Event().wait(delays_s.pop())
+
+    provider.rule = slow
+    user.run("nodes", "--rpc-url", provider.url)
+
+
+def test_backups_and_diagnosis_name_a_halt(world: World, user: FileUser, provider: Provider) -> None:
+    provider.rule = behind
+    user.change("rpc_url", provider.url)
+    owner = "--identity", world.cluster.net.dir / "owner.key"
+    for words in ("nodes",), ("status",), ("recovery", "status"), ("backup", "kms.backup", *owner):
+        assert user.run(*words).stderr.count("the chain has halted") == 1
+    assert (user.home / "kms.backup").exists()
+    for options in (), ("--new-cluster",):
+        report = json.loads(user.run("doctor", "--json", *options, code=1).stdout)
+        assert report["problems"][0]["id"] == "chain-halted" and len(report["instances"]) == 1
+    step = user.run("recover", "--once").stdout
+    assert "The chain has halted" in step and "novakmsctl backup" in step
+
+
+def test_nothing_is_entrusted_to_a_node_of_an_old_block(world: World, user: FileUser, provider: Provider) -> None:
+    owner = "--identity", world.cluster.net.dir / "owner.key"
+    user.anchor("add", world.measurement(1), *user.named)
+    user.fetch()
+    before = user.files()
+    provider.rule = behind
+    user.env["NOVAKMS_RPC_URL"] = provider.url
+    for words in (("approve", "0x" + "c0" * 32, "--yes", *user.key), ("verify",), ("upgrade", "1", "--once"),
+                  ("custodian", "sync", "--out", "shares", *user.key),
+                  ("recovery", "fetch", "--out", "shares", *user.key),
+                  ("recovery", "give", user.share(), "--yes", *user.key, "--chain-rpc", provider.url,
+                   "--chain-rpc", other_host(provider.url)),
+                  ("secret", "set", "name", "--file", user.file, "--app-id", "1", *owner)):
+        error = user.run(*words, code=5).stderr
+        assert "the chain has halted" in error and "Using the registry" not in error
+    assert user.files() == before
+    # One provider must not become both witnesses.
+    user.witnesses = "--chain-rpc", provider.url, "--chain-rpc", f"{other_host(provider.url)},{provider.upstream}"
+    assert "have the host 127.0.0.1" in user.give(code=2).stderr
