@@ -48,7 +48,7 @@ def test_an_unlisted_app_is_refused_and_keeps_its_data(make_node: Any) -> None:
     with node.connect(unlisted) as conn:
         goaway = conn.drain()
     assert goaway.status == PERMISSION_DENIED and REFUSAL in str(goaway)
-    for command in "secret set A lost", "secret delete A", "key create n --type p256", "audit":
+    for command in "secret set A lost", "secret delete A", "key create n --type p256", "audit --as owner":
         done = as_owner(node, unlisted, *command.split())
         assert done.returncode == 4 and REFUSAL in done.stderr, done
     status, _, body = node.get(f"/keys/{unlisted.app_id}/k")
