@@ -1,10 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "ethereum/ballot.h"
 #include "ethereum/jsonrpc_batch.h"
 #include "fuzz.h"
 
 #define ANSWER_BYTES_MAX 65536
+
+static void use_as_ballot(struct jsonrpc_batch *batch, size_t idx) {
+    static const char *const methods[] = { "eth_getBlockByNumber", "eth_getTransactionReceipt",
+                                           "eth_getBalance", "eth_call" };
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        struct status why;
+        struct vote vote;
+        json_t *item = NULL;
+        batch->calls[idx].method = methods[i];
+        const bool is_cast = ballot_read(batch, idx, &vote, &item, &why).err == E_OK;
+        ASSERT(vote.is_cast == is_cast);
+        ASSERT((item != NULL) == is_cast);
+        json_decref(item);
+    }
+}
 
 static void use_result(const json_t *result) {
     uint64_t number = 0;
@@ -44,6 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (!has_error) {
             use_result(result);
         }
+        use_as_ballot(&batch, i);
     }
     jsonrpc_batch_close(&batch);
     return 0;

@@ -20,6 +20,8 @@ struct adoption_standing {
     bool is_current;
     /* It is current, and no other branch that the build's pin allows has a later entry. */
     bool has_authority;
+    /* The chain has halted, and its last block shows no child. That only keeps admitted members admitted. */
+    bool is_last_in_halt;
 };
 
 /* Returns true if whoever knows the secret with that hash may speak for the cluster. */

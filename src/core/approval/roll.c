@@ -13,7 +13,7 @@ struct approval_scope approval_scope_of(const struct adoption_standing *standing
 }
 
 bool approval_admits(const struct adoption_standing *standing, bool is_same_code, bool is_known) {
-    return is_same_code || (is_known && standing->is_current);
+    return is_same_code || (is_known && (standing->is_current || standing->is_last_in_halt));
 }
 
 static bool is_in(const struct approval_admission *admission, const struct approval_scope *scope) {

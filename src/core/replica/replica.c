@@ -93,7 +93,9 @@ void replica_note_former_data(struct replica *r, bool was_away) {
 }
 
 void replica_set_head(struct replica *r, uint64_t head_block, uint64_t head_unix_ms) {
-    if (head_block > r->head_block) {
+    /* The head of a halted chain stays current, so its date advances. */
+    if (head_block > r->head_block ||
+        (head_block == r->head_block && head_unix_ms > r->head_unix_ms)) {
         r->head_block = head_block;
         r->head_unix_ms = head_unix_ms;
     }

@@ -71,8 +71,10 @@ void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoptio
     memcpy(out->root, r->own.root, sizeof(out->root));
     memcpy(out->newest, rotation_report_newest(&r->own), sizeof(out->newest));
     /* The owner can append any hash, so only a secret that this node uses counts. */
-    out->is_current =
-        is_last_on_chain(r, now_ms) && r->heard_newest <= out->generation && rotation_has_pin(r);
+    const bool is_newest = r->heard_newest <= out->generation && rotation_has_pin(r);
+    out->is_current = is_newest && is_last_on_chain(r, now_ms);
+    out->is_last_in_halt = is_newest && now_ms < r->halted_until_ms &&
+                           generation_hash_equal(out->newest, last_descendant(r, out->newest));
     out->has_authority =
         out->is_current && generation_hash_equal(out->newest, last_descendant(r, r->pin));
 }

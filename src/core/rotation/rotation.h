@@ -75,9 +75,10 @@ struct rotation {
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
     uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
     /* The driver sets the rest. */
-    bool requires_approval;  /* The build does. Set it before any event. */
-    size_t served_count;     /* chain.count when the node was last able to serve. */
-    uint64_t fresh_until_ms; /* Monotonic: `chain` counts as a recent read until then. */
+    bool requires_approval;   /* The build does. Set it before any event. */
+    size_t served_count;      /* chain.count when the node was last able to serve. */
+    uint64_t fresh_until_ms;  /* Monotonic: `chain` counts as a recent read until then. */
+    uint64_t halted_until_ms; /* The same for a read during a halt, which gives no authority. */
     /* A generation in use that a threshold of custodians has declared genuine, or 0. */
     uint32_t confirmed_generation;
 };

@@ -160,7 +160,7 @@ static RC set_proxy(struct transfer *t) {
     }
     TRY(set_pointer(t, CURLOPT_PROXY, t->request->proxy));
     TRY(set_pointer(t, CURLOPT_NOPROXY, "")); /* Ignore no_proxy in the environment. */
-    if (t->request->proxy_header == NULL) {
+    if (t->request->proxy_header == NULL || t->request->proxy_header[0] == '\0') {
         return OK;
     }
     TRY(add_header(&t->proxy_headers, t->request->proxy_header));

@@ -30,13 +30,19 @@ RC http_client_init(struct http_client **out, const struct http_client_cfg *cfg)
 /* Closes the connections, frees *client and sets it to NULL. Accepts a closed client. */
 void http_client_close(struct http_client **client);
 
+/* Storage for a request's proxy and proxy_header. A zeroed struct means a direct connection. */
+struct http_client_proxy {
+    char url[288];
+    char header[384]; /* Has the proxy's password, if it is not empty. */
+};
+
 /* All pointers are borrowed until http_client_send returns. */
 struct http_client_request {
     const char *url;
     const char *const *headers; /* "Name: value" lines, terminated by NULL. May be NULL. */
     struct span body;           /* JSON to POST. If it is empty, the request is a GET. */
     const char *proxy;          /* A URL; "" for none; NULL to let libcurl read the environment. */
-    const char *proxy_header;   /* A line that only the proxy receives. May be NULL. */
+    const char *proxy_header;   /* A line that only the proxy receives. May be NULL or "". */
     uint32_t timeout_ms;        /* From connecting to the last byte. */
     size_t body_bytes_max;      /* Of the response. */
     void *ctx;

@@ -90,7 +90,7 @@ static RC explain_failure(const struct jsonrpc *rpc, const struct http_client_re
 static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
                    struct http_client_response *response, struct status *why) {
     static const char *const headers[] = { "Accept: application/json", NULL };
-    const struct http_client_request request = {
+    struct http_client_request request = {
         .url = current(rpc)->url,
         .headers = headers,
         .body = span_str(text),
@@ -99,6 +99,10 @@ static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
         .timeout_ms = timeout_ms,
         .body_bytes_max = rpc->cfg.answer_bytes_max,
     };
+    if (rpc->cfg.proxy != NULL) {
+        request.proxy = rpc->cfg.proxy->url;
+        request.proxy_header = rpc->cfg.proxy->header;
+    }
     http_client_response_close(response);
     http_client_send(rpc->http, &request, response, 1);
     if (response->rc.err != E_OK) {
@@ -313,8 +317,8 @@ static RC init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct statu
     rpc->next_id = 1;
     TRY(init_servers(rpc, text_setting(cfg->url), why));
     const struct http_client_cfg http = { .protocols = "http,https",
-                                          .connect_timeout_ms = cfg->connect_timeout_ms,
                                           .ca_pem = cfg->ca_pem,
+                                          .connect_timeout_ms = cfg->connect_timeout_ms,
                                           .stop = cfg->stop };
     TRY(http_client_init(&rpc->http, &http));
     *out = rpc;

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "base/http_client.h"
 #include "ethereum/jsonrpc_batch.h"
 
 struct jsonrpc; /* Opaque. */
@@ -26,6 +27,7 @@ struct jsonrpc_cfg {
      * and ports, because RPC URLs often contain API keys. */
     const char *url;
     struct span ca_pem; /* If not empty, the only CA certificates to trust. Borrowed. */
+    const struct http_client_proxy *proxy; /* Borrowed. NULL: that of the environment. */
     uint32_t connect_timeout_ms;
     uint32_t timeout_ms;        /* For one attempt, from connecting to the last byte. */
     uint32_t total_ms;          /* For one jsonrpc_send, including retries. */

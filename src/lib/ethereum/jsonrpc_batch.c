@@ -13,8 +13,6 @@
 #define MESSAGE_SHOWN_BYTES 96
 /* "error -32000 (MESSAGE)" */
 #define ERROR_SHOWN_BYTES (MESSAGE_SHOWN_BYTES + 32)
-/* The error code that geth and its successors use for a revert. */
-#define CODE_REVERTED 3
 #define REVERT_BYTES_MAX 4096
 
 /* ---- Request ---- */
@@ -34,6 +32,14 @@ RC jsonrpc_batch_add(struct jsonrpc_batch *batch, const char *method, json_t *pa
         return ERR(TOO_BIG);
     }
     batch->calls[batch->count++] = (struct jsonrpc_call){ .method = method, .params = params };
+    return OK;
+}
+
+RC jsonrpc_batch_copy(struct jsonrpc_batch *batch, const struct jsonrpc_batch *from) {
+    for (size_t i = 0; i < from->count; i++) {
+        const struct jsonrpc_call *call = &from->calls[i];
+        TRY(jsonrpc_batch_add(batch, call->method, json_deep_copy(call->params)));
+    }
     return OK;
 }
 
@@ -231,7 +237,7 @@ static bool revert_data(const json_t *error, uint8_t bytes[static REVERT_BYTES_M
 
 static bool says_reverted(const json_t *error) {
     const char *message = json_string_value(json_object_get(error, "message"));
-    return json_integer_value(json_object_get(error, "code")) == CODE_REVERTED ||
+    return json_integer_value(json_object_get(error, "code")) == JSONRPC_CODE_REVERTED ||
            strstr(message, "revert") != NULL;
 }
 
@@ -355,4 +361,28 @@ json_t *jsonrpc_data_json(struct span bytes) {
     json_t *value = json_string(text);
     free(text);
     return value;
+}
+
+RC jsonrpc_block(const json_t *block, struct head *head, uint64_t *base_fee_wei,
+                 struct status *why) {
+    const json_t *fee = json_object_get(block, "baseFeePerGas");
+    *base_fee_wei = 0;
+    if (json_is_null(block)) {
+        return FAIL(why, UNAVAILABLE, "it has no block yet");
+    }
+    if (jsonrpc_quantity(json_object_get(block, "number"), &head->number).err != E_OK) {
+        return FAIL(why, MALFORMED, "the block's number must be a quantity up to 2^64-1");
+    }
+    if (jsonrpc_quantity(json_object_get(block, "timestamp"), &head->timestamp_unix_s).err !=
+        E_OK) {
+        return FAIL(why, MALFORMED, "the block's timestamp must be a quantity up to 2^64-1");
+    }
+    if (jsonrpc_data_fixed(json_object_get(block, "hash"), head->hash, HEAD_HASH_BYTES).err !=
+        E_OK) {
+        return FAIL(why, MALFORMED, "the block's hash must be 32 bytes");
+    }
+    if (fee != NULL && jsonrpc_quantity(fee, base_fee_wei).err != E_OK) {
+        return FAIL(why, MALFORMED, "the block's baseFeePerGas must be a quantity up to 2^64-1");
+    }
+    return OK;
 }

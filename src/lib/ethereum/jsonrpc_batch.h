@@ -8,8 +8,11 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "ethereum/head.h"
 
 #define JSONRPC_CALL_COUNT_MAX 64
+/* The error code that geth and its successors use for a revert. */
+#define JSONRPC_CODE_REVERTED 3
 
 struct jsonrpc_call {
     const char *method; /* A string literal. */
@@ -37,6 +40,8 @@ void jsonrpc_batch_close(struct jsonrpc_batch *batch);
  * NULL, so the result of an allocation can be passed unchecked. TOO_BIG above
  * JSONRPC_CALL_COUNT_MAX calls. */
 RC jsonrpc_batch_add(struct jsonrpc_batch *batch, const char *method, json_t *params);
+/* Appends copies of from's calls, which share no memory with them. Has the same errors. */
+RC jsonrpc_batch_copy(struct jsonrpc_batch *batch, const struct jsonrpc_batch *from);
 
 /* Numbers the calls from first_id and serializes the request: an object for one call, an array
  * for several. Discards an earlier response. The caller frees *text.
@@ -75,3 +80,6 @@ RC jsonrpc_data(const json_t *value, uint8_t **out, size_t *len);
 RC jsonrpc_data_fixed(const json_t *value, uint8_t *out, size_t len);
 /* Returns bytes as a new JSON hex string that the caller owns, or NULL if out of memory. */
 json_t *jsonrpc_data_json(struct span bytes);
+/* Decodes a block. *base_fee_wei is 0 if it has none. UNAVAILABLE for null, or MALFORMED, with *why. */
+RC jsonrpc_block(const json_t *block, struct head *head, uint64_t *base_fee_wei,
+                 struct status *why);

@@ -30,11 +30,11 @@ static bool is_hash(const json_t *value, const uint8_t hash[static TX_HASH_BYTES
 
 enum { CALL_NONCE, CALL_BALANCE, CALL_PRIORITY_FEE, CALL_PENDING };
 
-RC tx_ask_state(struct jsonrpc_batch *batch, const struct wallet *sender) {
+RC tx_ask_state(struct jsonrpc_batch *batch, const struct wallet *sender, json_t *block) {
     char text[WALLET_TEXT_BYTES];
     const char *from = wallet_format(sender, text);
-    TRY(jsonrpc_batch_add(batch, "eth_getTransactionCount", json_pack("[s, s]", from, "latest")));
-    TRY(jsonrpc_batch_add(batch, "eth_getBalance", json_pack("[s, s]", from, "latest")));
+    TRY(jsonrpc_batch_add(batch, "eth_getTransactionCount", json_pack("[s, O]", from, block)));
+    TRY(jsonrpc_batch_add(batch, "eth_getBalance", json_pack("[s, O]", from, block)));
     TRY(jsonrpc_batch_add(batch, "eth_maxPriorityFeePerGas", json_array()));
     return jsonrpc_batch_add(batch, "eth_getTransactionCount",
                              json_pack("[s, s]", from, "pending"));

@@ -21,7 +21,8 @@ struct tx_state {
     uint64_t base_fee_wei;     /* Of the newest block, or 0. tx_read_state does not set it. */
     uint64_t priority_fee_wei; /* From eth_maxPriorityFeePerGas. */
 };
-RC tx_ask_state(struct jsonrpc_batch *batch, const struct wallet *sender);
+/* Borrows block, the parameter that names the newest block. */
+RC tx_ask_state(struct jsonrpc_batch *batch, const struct wallet *sender, json_t *block);
 /* TOO_BIG if the nonce or the fee is above 2^64-1. */
 RC tx_read_state(const struct jsonrpc_batch *batch, struct tx_state *out, struct status *why);
 

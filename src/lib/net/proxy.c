@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/http_client.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "net/head.h"
@@ -84,6 +85,21 @@ RC net_proxy_set_url(struct net_proxy *proxy, const char *url) {
     memcpy(proxy->authorization, authorization, sizeof(authorization));
     secret_wipe(authorization, sizeof(authorization));
     return OK;
+}
+
+void net_proxy_for_http(const struct net_proxy *proxy, const struct net_target *target,
+                        struct http_client_proxy *out) {
+    char text[NET_TARGET_BYTES];
+    *out = (struct http_client_proxy){ 0 };
+    if (!net_proxy_covers(proxy, target)) {
+        return;
+    }
+    (void)snprintf(out->url, sizeof(out->url), "http://%s",
+                   net_target_format(&proxy->target, text));
+    if (proxy->authorization[0] != '\0') {
+        (void)snprintf(out->header, sizeof(out->header), "Proxy-Authorization: %s",
+                       proxy->authorization);
+    }
 }
 
 void net_proxy_close(struct net_proxy *proxy) {

@@ -19,6 +19,8 @@
 /* The request: the target twice, the authorization and fixed text. */
 #define NET_PROXY_REQUEST_BYTES (2 * NET_TARGET_BYTES + NET_PROXY_AUTHORIZATION_BYTES + 96)
 
+struct http_client_proxy; /* base/http_client.h */
+
 /* A zeroed struct means no proxy: every target is dialled directly. */
 struct net_proxy {
     struct net_target target; /* Port 0 when there is none. */
@@ -44,6 +46,9 @@ RC net_proxy_set_exceptions(struct net_proxy *proxy, const char *list);
 bool net_target_is_loopback(const struct net_target *target);
 /* Returns true if target must be reached through proxy, which may be NULL. */
 bool net_proxy_covers(const struct net_proxy *proxy, const struct net_target *target);
+/* Fills *out with the proxy, if any, that an HTTP request to target must use. The caller wipes *out. */
+void net_proxy_for_http(const struct net_proxy *proxy, const struct net_target *target,
+                        struct http_client_proxy *out);
 /* Wipes the credentials. Accepts a closed or zeroed proxy. */
 void net_proxy_close(struct net_proxy *proxy);
 

@@ -19,7 +19,11 @@ struct chain_registry {
 /* ---- Error messages ---- */
 
 RC chain_blame(const struct chain *chain, struct rc rc, struct status *why) {
-    status_lead(why, "chain RPC %s: ", jsonrpc_where(chain->rpc));
+    if (chain->cfg.sources != NULL) {
+        status_lead(why, "chain sources: ");
+    } else {
+        status_lead(why, "chain RPC %s: ", jsonrpc_where(chain->rpc));
+    }
     return rc;
 }
 
@@ -30,6 +34,15 @@ RC chain_refuse(const struct chain *chain, struct rc rc, enum abi_function funct
 }
 
 /* ---- Calls ---- */
+
+/* Sources may have different blocks with the same number. */
+json_t *chain_block_json(const struct chain *chain, const struct head *block) {
+    if (chain->cfg.sources == NULL) {
+        return jsonrpc_quantity_json(block->number);
+    }
+    return json_pack("{s:o}", "blockHash",
+                     jsonrpc_data_json((struct span){ block->hash, HEAD_HASH_BYTES }));
+}
 
 /* Returns result idx. A revert is the request's fault and not the server's, so it becomes
  * MALFORMED. */
@@ -95,26 +108,8 @@ static RC check_syncing(struct chain *chain, const struct jsonrpc_batch *batch,
 
 static RC take_block(struct chain *chain, const json_t *block, struct head *head,
                      uint64_t *base_fee_wei, struct status *why) {
-    const json_t *fee = json_object_get(block, "baseFeePerGas");
-    *base_fee_wei = 0;
-    if (json_is_null(block)) {
-        return chain_blame(chain, FAIL(why, UNAVAILABLE, "it has no block yet"), why);
-    }
-    if (jsonrpc_quantity(json_object_get(block, "number"), &head->number).err != E_OK) {
-        return refuse_head(chain, "the block's number must be a quantity up to 2^64-1", why);
-    }
-    if (jsonrpc_quantity(json_object_get(block, "timestamp"), &head->timestamp_unix_s).err !=
-        E_OK) {
-        return refuse_head(chain, "the block's timestamp must be a quantity up to 2^64-1", why);
-    }
-    if (jsonrpc_data_fixed(json_object_get(block, "hash"), head->hash, HEAD_HASH_BYTES).err !=
-        E_OK) {
-        return refuse_head(chain, "the block's hash must be 32 bytes", why);
-    }
-    if (fee != NULL && jsonrpc_quantity(fee, base_fee_wei).err != E_OK) {
-        return refuse_head(chain, "the block's baseFeePerGas must be a quantity up to 2^64-1", why);
-    }
-    return OK;
+    const struct rc rc = jsonrpc_block(block, head, base_fee_wei, why);
+    return rc.err == E_OK ? OK : chain_blame(chain, rc, why);
 }
 
 static RC judge_head(struct chain *chain, const struct jsonrpc_batch *batch, struct head_instant at,
@@ -132,6 +127,7 @@ static RC judge_head(struct chain *chain, const struct jsonrpc_batch *batch, str
         return chain_blame(chain, rc, why);
     }
     chain->head = head;
+    chain->as_of_unix_ms = head.timestamp_unix_s * 1000;
     return OK;
 }
 
@@ -156,21 +152,37 @@ static RC read_head(struct chain *chain, struct jsonrpc_batch *batch, struct sta
     return judge_head(chain, batch, at, why);
 }
 
+static RC read_agreed_head(struct chain *chain, struct status *why) {
+    struct sources_head agreed;
+    chain->head_read_ms = chain->cfg.mono_ms();
+    TRY(sources_read_head(chain->cfg.sources, &agreed, why));
+    chain->head = agreed.head;
+    chain->base_fee_wei = agreed.base_fee_wei;
+    chain->as_of_mono_ms = agreed.as_of_mono_ms;
+    chain->as_of_unix_ms = agreed.as_of_unix_ms;
+    chain->is_halted = agreed.is_halted;
+    return OK;
+}
+
+bool chain_is_halted(const struct chain *chain) {
+    return chain->is_halted;
+}
+
 RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why) {
     uint64_t now_ms = chain->cfg.mono_ms();
     if (!is_new && chain->has_head && now_ms - chain->head_read_ms < chain->cfg.head_reuse_ms) {
         return OK;
     }
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
-    struct rc rc = read_head(chain, &batch, why);
+    struct rc rc =
+        chain->cfg.sources != NULL ? read_agreed_head(chain, why) : read_head(chain, &batch, why);
     chain->has_head = rc.err == E_OK;
     return rc;
 }
 
 /* ---- Confirmations ---- */
 
-/* Reads the block that is depth blocks below the head. A light client needs none of its state. */
-static RC read_block(struct chain *chain, uint64_t depth, struct head *out, struct status *why) {
+RC chain_read_block(struct chain *chain, uint64_t depth, struct head *out, struct status *why) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     const json_t *block = NULL;
     uint64_t base_fee_wei = 0;
@@ -199,7 +211,7 @@ bool chain_is_confirmed(const struct chain *chain, const struct head *block) {
 
 /* Doubles the depth until a block is confirmed, and then bisects. An estimate could move backward
  * between two reads, and a confirmed change would then seem to be undone. */
-RC chain_find_confirmed(struct chain *chain, uint64_t *number, struct status *why) {
+RC chain_find_confirmed(struct chain *chain, struct head *out, struct status *why) {
     uint64_t young_depth = chain->cfg.confirmation_count - 1; /* Known to be unconfirmed. */
     uint64_t old_depth = 0;                                   /* Known to be confirmed, or 0. */
     uint64_t depth = chain->cfg.confirmation_count;
@@ -207,15 +219,15 @@ RC chain_find_confirmed(struct chain *chain, uint64_t *number, struct status *wh
         struct head block = { 0 };
         depth = depth < chain->head.number ? depth : chain->head.number;
         ENSURE(depth > young_depth, UNAVAILABLE);
-        TRY(read_block(chain, depth, &block, why));
+        TRY(chain_read_block(chain, depth, &block, why));
         if (chain_is_confirmed(chain, &block)) {
             old_depth = depth;
+            *out = block;
         } else {
             young_depth = depth;
         }
         depth = old_depth == 0 ? 2 * depth : young_depth + (old_depth - young_depth) / 2;
     }
-    *number = chain->head.number - old_depth;
     return OK;
 }
 
@@ -228,7 +240,7 @@ static RC confirm_registration(struct chain *chain, uint64_t unix_s, bool *is_co
                                  .timestamp_unix_s = unix_s };
     struct head next = { 0 };
     if (chain_is_confirmed(chain, &newest)) {
-        TRY(read_block(chain, chain->cfg.confirmation_count - 1, &next, why));
+        TRY(chain_read_block(chain, chain->cfg.confirmation_count - 1, &next, why));
         *is_confirmed = unix_s < next.timestamp_unix_s;
     }
     return OK;
@@ -279,9 +291,9 @@ RC chain_read_one(struct chain *chain, struct chain_reads *reads, const struct c
 /* ---- The master secret's hash ---- */
 
 /* Calls a function that has no arguments and returns one word. */
-static RC read_word(struct chain *chain, enum abi_function function, uint64_t block,
+static RC read_word(struct chain *chain, enum abi_function function, const struct head *block,
                     struct abi_word *out, struct status *why) {
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = block };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = *block };
     const struct chain_want want = { .function = function, .slot_count = 1 };
     struct span data = SPAN_EMPTY;
     TRY(chain_read_one(chain, &reads, &want, &data, why));
@@ -289,8 +301,8 @@ static RC read_word(struct chain *chain, enum abi_function function, uint64_t bl
     return rc.err == E_OK ? OK : chain_refuse(chain, rc, function, why);
 }
 
-static RC read_hash(struct chain *chain, uint64_t block, uint8_t out[static CHAIN_HASH_BYTES],
-                    struct status *why) {
+static RC read_hash(struct chain *chain, const struct head *block,
+                    uint8_t out[static CHAIN_HASH_BYTES], struct status *why) {
     struct abi_word word;
     TRY(read_word(chain, ABI_MASTER_SECRET_HASH, block, &word, why));
     memcpy(out, word.bytes, CHAIN_HASH_BYTES);
@@ -313,9 +325,9 @@ static bool has_stood(struct chain *chain, const uint8_t *latest) {
 }
 
 static RC read_confirmed_hash(struct chain *chain, struct status *why) {
-    uint64_t block = 0;
+    struct head block = { 0 };
     TRY(chain_find_confirmed(chain, &block, why));
-    return read_hash(chain, block, chain->confirmed_hash, why);
+    return read_hash(chain, &block, chain->confirmed_hash, why);
 }
 
 /* Determines the hash at the newest confirmed block. For that a light client needs a state proof
@@ -346,7 +358,7 @@ static RC read_secret_hash(struct chain *chain, void *arg, struct status *why) {
     struct chain_secret_hash hash = { 0 };
     *out = hash;
     TRY(chain_refresh_head(chain, true, why));
-    TRY(read_hash(chain, chain->head.number, hash.latest, why));
+    TRY(read_hash(chain, &chain->head, hash.latest, why));
     TRY(confirm_hash(chain, hash.latest, why));
     *why = (struct status){ 0 };
     memcpy(hash.confirmed, chain->confirmed_hash, CHAIN_HASH_BYTES);
@@ -363,7 +375,7 @@ RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, st
 static RC read_address(struct chain *chain, enum abi_function function, struct wallet *out,
                        struct status *why) {
     struct abi_word word;
-    TRY(read_word(chain, function, chain->head.number, &word, why));
+    TRY(read_word(chain, function, &chain->head, &word, why));
     memcpy(out->bytes, word.bytes + sizeof(word.bytes) - WALLET_BYTES, WALLET_BYTES);
     const struct abi_word padded = abi_word_of_wallet(out);
     if (!span_equal((struct span){ word.bytes, sizeof(word.bytes) },
@@ -392,11 +404,11 @@ static RC read_cluster(struct chain *chain, void *arg, struct status *why) {
     struct abi_word id;
     *out = (struct chain_cluster){ 0 };
     TRY(chain_refresh_head(chain, true, why));
-    TRY(read_word(chain, ABI_KMS_APP_ID, chain->head.number, &id, why));
+    TRY(read_word(chain, ABI_KMS_APP_ID, &chain->head, &id, why));
     out->is_same_app = span_equal((struct span){ id.bytes, sizeof(id.bytes) },
                                   (struct span){ own_id.bytes, sizeof(own_id.bytes) });
     TRY(read_address(chain, ABI_NOVA_APP_REGISTRY, &out->app_registry, why));
-    return read_hash(chain, chain->head.number, out->secret_hash, why);
+    return read_hash(chain, &chain->head, out->secret_hash, why);
 }
 
 RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why) {
@@ -442,7 +454,15 @@ static RC init_rpc(struct chain *chain, const char *url, struct status *why) {
                                      .stop = chain->cfg.stop,
                                      .observer = chain->cfg.observer,
                                      .custom_errors = abi_contract_errors };
-    return jsonrpc_init(&chain->rpc, &cfg, why);
+    TRY(jsonrpc_init(&chain->rpc, &cfg, why));
+    const size_t count = jsonrpc_server_count(chain->rpc);
+    chain->anchors = calloc(count, sizeof(*chain->anchors));
+    ENSURE(chain->anchors != NULL, NOMEM);
+    for (size_t i = 0; i < count; i++) {
+        chain->anchors[i].cfg =
+            (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
+    }
+    return OK;
 }
 
 RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct status *why) {
@@ -459,14 +479,7 @@ RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct s
     chain->cfg = *cfg;
     chain->cfg.rpc_url = NULL;
     set_defaults(&chain->cfg);
-    TRY(init_rpc(chain, cfg->rpc_url, why));
-    const size_t count = jsonrpc_server_count(chain->rpc);
-    chain->anchors = calloc(count, sizeof(*chain->anchors));
-    ENSURE(chain->anchors != NULL, NOMEM);
-    for (size_t i = 0; i < count; i++) {
-        chain->anchors[i].cfg =
-            (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
-    }
+    TRY(cfg->sources != NULL ? OK : init_rpc(chain, cfg->rpc_url, why));
     *out = chain;
     chain = NULL;
     return OK;
@@ -544,7 +557,7 @@ static RC read_app(struct chain *chain, void *arg, struct status *why) {
     struct abi_app app;
     struct span data = SPAN_EMPTY;
     TRY(chain_refresh_head(chain, false, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     TRY(chain_read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_app(data, &app, why);
     if (rc.err == E_OK && app.id != 0 && app.id != app_id) {
@@ -581,7 +594,7 @@ static RC read_version(struct chain *chain, void *arg, struct status *why) {
     const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, query->version_id);
     struct span data = SPAN_EMPTY;
     TRY(chain_refresh_head(chain, false, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     TRY(chain_read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_version(data, &query->version, why);
     if (rc.err == E_OK && query->version.id != query->version_id) {

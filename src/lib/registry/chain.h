@@ -25,6 +25,7 @@
 #include <stdatomic.h>
 
 #include "ethereum/head.h"
+#include "registry/chain_stops.h"
 #include "registry/registry.h"
 
 #define CHAIN_RPC_CONNECT_TIMEOUT_MS 2000
@@ -55,13 +56,16 @@
 /* A slower call counts as this long, so that a long timeout does not postpone the next refresh. */
 #define CHAIN_BUSY_MS_MAX 5000u
 
-struct chain; /* Opaque. */
+struct chain;   /* Opaque. */
+struct sources; /* ethereum/sources.h */
 struct jsonrpc_observer;
 
 /* Limits that are 0 default to the constants above, and NULL clocks to those of base/clock.h. */
 struct registry_chain_cfg {
-    const char *rpc_url; /* A list (ethereum/rpc_urls.h). Copied. */
-    uint64_t chain_id;   /* Not 0. */
+    const char *rpc_url;       /* A list (ethereum/rpc_urls.h). Copied. */
+    struct sources *sources;   /* Read in place of rpc_url. Borrowed; may be NULL. */
+    struct chain_stops *stops; /* Borrowed; may be NULL. */
+    uint64_t chain_id;         /* Not 0. */
     struct wallet nova_app_registry;
     struct wallet kms_registry;
     struct wallet kms_generations; /* Zero: none. */
@@ -107,6 +111,9 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
 RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct status *why);
 /* Frees *chain and sets it to NULL. Accepts a closed chain. */
 void chain_close(struct chain **chain);
+/* Returns true if the last read used the old head of a halted chain, which only chain sources accept.
+ * Such a read keeps a node in service, but must not hand over a secret or give authority. */
+bool chain_is_halted(const struct chain *chain);
 
 #define CHAIN_HASH_BYTES 32
 

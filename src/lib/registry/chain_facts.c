@@ -275,6 +275,7 @@ RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_
     ENSURE(question->rc.err != E_NOMEM, NOMEM);
     *is_done = question->rc.err != E_OK || !a.is_waiting;
     if (question->rc.err == E_OK && *is_done) {
+        chain_apply_stops(chain, &a.facts);
         question->facts = a.facts;
     }
     return OK;
@@ -379,10 +380,10 @@ RC chain_read(struct chain *chain, const struct registry_reading *reading, struc
     struct registry_listing *listing = reading->listing;
     *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, false, why));
-    s.reads.block = chain->head.number;
+    s.reads.block = chain->head;
     if (listing != NULL) {
         *listing = (struct registry_listing){ .as_of_mono_ms = chain->as_of_mono_ms,
-                                              .as_of_unix_ms = chain->head.timestamp_unix_s * 1000,
+                                              .as_of_unix_ms = chain->as_of_unix_ms,
                                               .head_block = chain->head.number };
     }
     TRY(begin(&s));

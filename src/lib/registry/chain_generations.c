@@ -92,7 +92,7 @@ static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, u
 static RC read_generations(struct chain *chain, void *arg, struct status *why) {
     struct chain_generations *seen = arg;
     TRY(chain_refresh_head(chain, true, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     TRY(read_latest(chain, &reads, seen, why));
     seen->head_unix_ms = chain->head.timestamp_unix_s * 1000;
     while (seen->confirmed_count < seen->latest.count &&
@@ -158,7 +158,7 @@ static RC note_version(struct chain *chain, const struct chain_reads *reads, siz
 static RC read_some_versions(struct chain *chain, uint64_t after_id, uint64_t latest_id,
                              struct chain_reads *reads, struct status *why) {
     chain_reads_close(reads);
-    reads->block = chain->head.number;
+    reads->block = chain->head;
     for (uint64_t id = after_id; id < latest_id && id - after_id < VERSION_COUNT_MAX; id++) {
         size_t idx = 0;
         const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id + 1);
@@ -172,7 +172,7 @@ static RC read_versions(struct chain *chain, void *arg, struct status *why) {
     uint64_t latest_id = 0;
     versions->count = 0;
     TRY(chain_refresh_head(chain, false, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     TRY(read_latest_version_id(chain, &reads, &latest_id, why));
     for (uint64_t id = 0; id < latest_id && versions->count < 2; id += VERSION_COUNT_MAX) {
         TRY(read_some_versions(chain, id, latest_id, &reads, why));

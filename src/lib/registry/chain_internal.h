@@ -4,6 +4,7 @@
 #pragma once
 
 #include "ethereum/jsonrpc.h"
+#include "ethereum/sources.h"
 #include "registry/chain.h"
 #include "registry/contracts.h"
 
@@ -26,11 +27,13 @@ struct chain_member {
 
 struct chain {
     struct registry_chain_cfg cfg; /* With defaults applied. rpc_url is NULL. */
-    struct jsonrpc *rpc;
+    struct jsonrpc *rpc;           /* NULL with chain sources. */
     bool has_head;
     struct head head;
-    uint64_t base_fee_wei; /* Of head; 0 when the chain has none. */
-    uint64_t as_of_mono_ms;
+    uint64_t base_fee_wei;  /* Of head; 0 when the chain has none. */
+    uint64_t as_of_mono_ms; /* This and the next two are as in struct sources_head. */
+    uint64_t as_of_unix_ms;
+    bool is_halted;
     uint64_t head_read_ms; /* Monotonic. */
 
     /* chain_servers.c */
@@ -69,12 +72,16 @@ struct chain {
 
 /* Sets chain->head to the newest block. Unless is_new, reuses a head younger than head_reuse_ms. */
 RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why);
+/* Returns a new JSON value that names a block in a call, or NULL if out of memory. */
+json_t *chain_block_json(const struct chain *chain, const struct head *block);
+/* Reads the block that is depth blocks below the head. A light client needs none of its state. */
+RC chain_read_block(struct chain *chain, uint64_t depth, struct head *out, struct status *why);
 
 /* Returns true if chain->head confirms the block (chain.h). Ignores the block's hash. */
 bool chain_is_confirmed(const struct chain *chain, const struct head *block);
 /* Finds the newest block that chain->head confirms, by reading about ten headers. UNAVAILABLE,
  * without a message, if there is none. */
-RC chain_find_confirmed(struct chain *chain, uint64_t *number, struct status *why);
+RC chain_find_confirmed(struct chain *chain, struct head *out, struct status *why);
 
 /* Prepends the server's name to the error message. Returns rc. */
 RC chain_blame(const struct chain *chain, struct rc rc, struct status *why);
@@ -123,7 +130,7 @@ struct chain_read {
 
 /* A set of contract calls, without duplicates. Zero it and set block to start. */
 struct chain_reads {
-    uint64_t block;
+    struct head block;
     struct chain_read *at;
     size_t count;
     size_t capacity;
@@ -167,6 +174,9 @@ RC chain_read(struct chain *chain, const struct registry_reading *reading, struc
  * *is_done. Otherwise adds the missing calls to reads. A returned error concerns all lookups. */
 RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_question *question,
                 bool *is_done);
+/* Remembers a stop that *facts shows at chain->head, or applies a remembered one (chain_stops.h). May
+ * read a block. */
+void chain_apply_stops(struct chain *chain, struct auth_facts *facts);
 
 struct chain_want chain_want_app(uint64_t app_id);
 struct chain_want chain_want_version(uint64_t app_id, uint64_t version_id);

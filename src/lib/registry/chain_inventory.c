@@ -53,7 +53,7 @@ static RC read_instances(struct chain *chain, struct chain_inventory *out, struc
 }
 
 static RC read_app(struct chain *chain, struct abi_app *app, struct status *why) {
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     const struct chain_want want = chain_want_app(chain->cfg.kms_app_id);
     struct span data = SPAN_EMPTY;
     TRY(chain_read_one(chain, &reads, &want, &data, why));
@@ -69,7 +69,7 @@ static RC read_app(struct chain *chain, struct abi_app *app, struct status *why)
 }
 
 static RC read_versions(struct chain *chain, struct chain_inventory *out, struct status *why) {
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     for (uint64_t id = 1; id <= out->app.latest_version_id; id++) {
         const struct chain_want want = chain_want_version(out->app.id, id);
         size_t idx = 0;

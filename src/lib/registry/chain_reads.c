@@ -150,11 +150,12 @@ static const struct wallet *contract_of(const struct chain *chain, enum abi_func
     return &chain->cfg.kms_registry;
 }
 
+/* Takes ownership of block. */
 static RC add_call(struct jsonrpc_batch *batch, const struct wallet *contract, struct span data,
-                   uint64_t block) {
+                   json_t *block) {
     char to[WALLET_TEXT_BYTES];
     json_t *params = json_pack("[{s:s, s:o}, o]", "to", wallet_format(contract, to), "data",
-                               jsonrpc_data_json(data), jsonrpc_quantity_json(block));
+                               jsonrpc_data_json(data), block);
     return jsonrpc_batch_add(batch, "eth_call", params);
 }
 
@@ -171,7 +172,7 @@ static RC add_single(struct chain *chain, const struct chain_reads *reads, size_
     struct abi_call call;
     abi_encode_call(read->function, read->args, &call);
     return add_call(batch, contract_of(chain, read->function),
-                    (struct span){ call.bytes, call.len }, reads->block);
+                    (struct span){ call.bytes, call.len }, chain_block_json(chain, &reads->block));
 }
 
 static void free_bytes(uint8_t **bytes) {
@@ -197,7 +198,8 @@ static RC add_group(struct chain *chain, const struct chain_reads *reads, const 
         abi_encode_call(read->function, read->args, &calls[i].call);
     }
     TRY(abi_encode_many(calls, group->count, &data, &len));
-    return add_call(batch, &abi_many_contract, (struct span){ data, len }, reads->block);
+    return add_call(batch, &abi_many_contract, (struct span){ data, len },
+                    chain_block_json(chain, &reads->block));
 }
 
 /* ---- Its result ---- */
@@ -370,8 +372,8 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
     bool is_few = now_ms < chain->few_until_ms;
     bool has_lists_alone = is_few || chain->slot_count_max != 0;
     uint32_t slot_max = limited(is_few ? SLOT_COUNT_FEW : SLOT_COUNT_MAX, chain->slot_count_max);
-    size_t answer_max =
-        limited(is_single ? SINGLE_COUNT_MAX : GROUP_COUNT_MAX, chain->call_count_max);
+    uint32_t single_max = chain->cfg.sources != NULL ? SOURCES_CALL_COUNT_MAX : SINGLE_COUNT_MAX;
+    size_t answer_max = limited(is_single ? single_max : GROUP_COUNT_MAX, chain->call_count_max);
     size_t count = 0;
     uint32_t slot_count = 0;
     for (size_t i = reads->made_count; i < reads->count; i++) {

@@ -56,20 +56,24 @@ static bool should_wait(struct chain *chain, const struct jsonrpc_batch *batch, 
     return is_early && clock_mono_ms() + pause_ms <= chain->state_due_at_ms;
 }
 
-RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
+static RC send_to_server(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
     uint32_t pause_ms = PAUSE_MS_MIN;
     for (;;) {
         chain->sent_at_ms = chain->cfg.mono_ms();
-        const struct rc rc = jsonrpc_send(chain->rpc, batch, why);
-        if (rc.err != E_OK) {
-            chain->has_head = false;
-            return rc;
-        }
+        TRY(jsonrpc_send(chain->rpc, batch, why));
         if (!should_wait(chain, batch, pause_ms) || !jsonrpc_pause(chain->rpc, pause_ms)) {
             return OK;
         }
         pause_ms = 2 * pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : PAUSE_MS_MAX;
     }
+}
+
+RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
+    chain->sent_at_ms = chain->cfg.mono_ms();
+    const struct rc rc = chain->cfg.sources != NULL ? sources_send(chain->cfg.sources, batch, why)
+                                                    : send_to_server(chain, batch, why);
+    chain->has_head = chain->has_head && rc.err == E_OK;
+    return rc;
 }
 
 /* ---- Old heads ---- */
@@ -124,6 +128,10 @@ static RC run_task(void *ctx, struct jsonrpc *rpc, struct status *why) {
 
 RC chain_run(struct chain *chain, chain_read_fn read, void *arg, struct status *why) {
     struct task task = { chain, read, arg };
+    if (chain->cfg.sources != NULL) {
+        *why = (struct status){ 0 };
+        return read(chain, arg, why);
+    }
     chain->has_refused_old = false;
     const struct rc rc = jsonrpc_run(chain->rpc, run_task, &task, why);
     if (rc.err == E_OK || !chain->has_refused_old) {

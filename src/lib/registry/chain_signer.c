@@ -14,7 +14,7 @@ bool chain_may_be_contract(struct chain *chain, const struct wallet *wallet) {
     const json_t *code = NULL;
     struct status why;
     json_t *params =
-        json_pack("[s, o]", wallet_format(wallet, text), jsonrpc_quantity_json(chain->head.number));
+        json_pack("[s, o]", wallet_format(wallet, text), chain_block_json(chain, &chain->head));
     return jsonrpc_batch_add(&batch, "eth_getCode", params).err != E_OK ||
            chain_send(chain, &batch, &why).err != E_OK ||
            jsonrpc_batch_result(&batch, 0, &code, &why).err != E_OK || !json_is_string(code) ||
@@ -48,7 +48,7 @@ static RC check_signature(struct chain *chain, void *arg, struct status *why) {
         json_pack("[{s:s, s:o, s:o*}, o]", "to", wallet_format(&what->contract, to), "data",
                   jsonrpc_data_json(writer_span(&data)), "gas",
                   what->gas_max == 0 ? NULL : jsonrpc_quantity_json(what->gas_max),
-                  jsonrpc_quantity_json(chain->head.number))));
+                  chain_block_json(chain, &chain->head))));
     TRY(chain_send(chain, &batch, why));
     struct rc rc = jsonrpc_batch_result(&batch, 0, &value, why); /* DENIED for a revert. */
     if (rc.err != E_OK) {

@@ -14,7 +14,10 @@ RC chain_tx_state(struct chain *chain, const struct wallet *sender, struct tx_st
     *out = state;
     *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, true, why));
-    TRY(tx_ask_state(&batch, sender));
+    AUTO(json_decrefp)
+    json_t *block =
+        chain->cfg.sources == NULL ? json_string("latest") : chain_block_json(chain, &chain->head);
+    TRY(tx_ask_state(&batch, sender, block));
     TRY(chain_send(chain, &batch, why));
     struct rc rc = tx_read_state(&batch, &state, why);
     if (rc.err != E_OK) {
@@ -42,7 +45,7 @@ RC chain_tx_try(struct chain *chain, const struct wallet *sender, const struct a
     json_t *params = json_pack("[{s:s, s:s, s:o}, o]", "from", wallet_format(sender, from), "to",
                                wallet_format(&chain->cfg.kms_registry, to), "data",
                                jsonrpc_data_json((struct span){ call->bytes, call->len }),
-                               jsonrpc_quantity_json(chain->head.number));
+                               chain_block_json(chain, &chain->head));
     TRY(jsonrpc_batch_add(&batch, "eth_call", params));
     TRY(chain_send(chain, &batch, why));
     struct rc rc = jsonrpc_batch_result(&batch, 0, &value, why);

@@ -32,7 +32,7 @@ struct registry_listing {
     struct rc rc; /* The listing can fail while the lookups succeed. */
     struct status why;
     uint64_t as_of_mono_ms; /* As in struct auth_facts. */
-    uint64_t as_of_unix_ms; /* The block's timestamp; 0 for a file. */
+    uint64_t as_of_unix_ms; /* The block's timestamp, or later in a halt; 0 for a file. */
     uint64_t head_block;    /* The block's number; 0 for a file. */
     const struct auth_instance *const *at;
     size_t count;

@@ -19,7 +19,8 @@ endif()
 nova_module(app
   SOURCES args.c data.c features.c methods.c node.c on_chain.c privileges.c signals.c tls.c
     watch.c condition.c ${build_sources}
-  MODULES ${build_modules} ${legacy_modules} pages startup feature_audit feature_secrets feature_named_keys platform
+  MODULES ${build_modules} ${legacy_modules} pages startup feature_audit feature_secrets feature_named_keys
+    feature_chain_sources platform
   LIBRARIES Uv::Uv Threads::Threads)
 
 nova_program(nova-kms SOURCES main.c OLD_FOLDER src)

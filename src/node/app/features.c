@@ -6,6 +6,7 @@
 #include "features/attestation/feature.h"
 #include "features/audit/feature.h"
 #include "features/backup/feature.h"
+#include "features/chain_sources/feature.h"
 #include "features/kv/feature.h"
 #include "features/named_keys/feature.h"
 #include "features/recovery/feature.h"
@@ -14,9 +15,9 @@
 
 /* In dependency order. The audit log precedes the features that have state, so that it closes after them. */
 static const struct feature *const features[] = {
-    &feature_kv,         &feature_audit,    &feature_backup,
-    &feature_named_keys, &feature_secrets,  &feature_attestation,
-    &feature_approval,   &feature_recovery, &feature_rotation,
+    &feature_kv,       &feature_audit,         &feature_backup,   &feature_named_keys,
+    &feature_secrets,  &feature_attestation,   &feature_approval, &feature_recovery,
+    &feature_rotation, &feature_chain_sources,
 };
 #define FEATURE_COUNT (sizeof(features) / sizeof(features[0]))
 _Static_assert(FEATURE_COUNT <= FEATURE_COUNT_MAX, "raise FEATURE_COUNT_MAX");

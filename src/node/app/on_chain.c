@@ -13,7 +13,9 @@
 #include "base/log.h"
 #include "base/url.h"
 #include "crypto/random.h"
+#include "ethereum/sources.h"
 #include "registry/chain.h"
+#include "registry/contracts.h"
 #include "state/stranded.h"
 
 #define POST_RETRY_MS 10u
@@ -279,7 +281,7 @@ RC node_on_chain_prepare(struct node *node) {
     TRY(attest_connect(&node->env, request_cb, reconnect_cb));
     const struct share_cfg share = {
         .attest_members = attest_members_of(&node->env),
-        .chain = config_chain(config, node->env.cfg->chain_stop),
+        .chain = node->env.cfg->chain,
         .odyn_url = config->odyn_url,
         .keys = node->keys,
         .version_id = version_id_cb,
@@ -295,6 +297,7 @@ RC node_on_chain_start(struct node *node) {
     node->named.data = node;
     struct driver_cfg cfg = {
         .config = node->env.cfg->config,
+        .chain = node->env.cfg->chain,
         .registry = node->env.registry,
         .keys = node->keys,
         .owner = node->env.shared.owner,
@@ -346,18 +349,46 @@ void node_on_chain_close(struct node *node) {
 
 /* ---- Running on chain ---- */
 
-static RC open_source(const struct node_config *config, const atomic_bool *stop,
-                      struct registry **out, struct status *why) {
-    const struct registry_chain_cfg cfg = config_chain(config, stop);
-    return registry_chain_init(out, &cfg, why);
+static RC open_sources(const struct node_config *config, atomic_bool *stop, struct sources **out,
+                       struct status *why) {
+    const struct registry_chain_cfg chain = config_chain(config, stop);
+    const uint64_t refresh_ms = config->registry_refresh_s * 1000;
+    struct sources_cfg cfg = {
+        .list = &config->sources,
+        .ca_pem = config->source_cas,
+        .chain_id = config->chain_id,
+        .head = { chain.head_stall_ms, chain.head_skew_ms, CHAIN_REORG_MS },
+        /* While the chain catches up, a head is dated by the previous refresh, or the one before. */
+        .halt = { config->halt_s * 1000, chain.head_stall_ms + 2 * refresh_ms },
+        .fault_hold_ms = 3 * refresh_ms,
+        .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES,
+        .custom_errors = abi_contract_errors,
+        .stop = stop,
+    };
+    for (size_t i = 0; i < config->sources.count; i++) {
+        struct net_target target = { .port = config->sources.at[i].port };
+        (void)snprintf(target.host, sizeof(target.host), "%.*s", (int)sizeof(target.host) - 1,
+                       config->sources.at[i].host);
+        net_proxy_for_http(&config->proxy, &target, &cfg.proxies[i]);
+    }
+    const struct rc rc = config->sources.count == 0 ? OK : sources_init(out, &cfg, why);
+    secret_wipe(cfg.proxies, sizeof(cfg.proxies));
+    return rc;
 }
 
 RC node_run_on_chain(const struct node_args *args, const struct node_config *config,
                      struct status *why) {
     struct registry *source = NULL;
     atomic_bool chain_stop = false;
+    AUTO(sources_close) struct sources *sources = NULL;
+    AUTO(chain_stops_close) struct chain_stops *stops = NULL;
     TRY(privileges_drop(config, false, why));
-    TRY(open_source(config, &chain_stop, &source, why));
+    TRY(open_sources(config, &chain_stop, &sources, why));
+    TRY(chain_stops_init(&stops));
+    struct registry_chain_cfg chain = config_chain(config, &chain_stop);
+    chain.sources = sources;
+    chain.stops = stops;
+    TRY(registry_chain_init(&source, &chain, why));
     char host[CONFIG_URL_BYTES];
     config_url_host(config->node_url, host);
     const struct node_cfg cfg = {
@@ -365,6 +396,7 @@ RC node_run_on_chain(const struct node_args *args, const struct node_config *con
         .version = args->version,
         .host = host[0] != '\0' ? host : config->rpc_listen.host,
         .is_on_chain = true,
+        .chain = chain,
         .chain_stop = &chain_stop,
     };
     return node_run(&cfg, &source, why);

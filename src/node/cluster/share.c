@@ -91,6 +91,11 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         refuse(answer, STATUS_UNAVAILABLE, why.text);
         return false;
     }
+    if (chain_is_halted(share->chain)) {
+        refuse(answer, STATUS_UNAVAILABLE,
+               "the chain has halted, and no node gets a secret until it has caught up");
+        return false;
+    }
     if (!may_receive(share, &facts, answer)) {
         return false;
     }

@@ -8,6 +8,7 @@ set(NOVA_KMS_REGISTRY 0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7 CACHE STRING
 set(NOVA_KMS_GENERATIONS "" CACHE STRING "KMSGenerations of a production build; empty for none")
 set(NOVA_KMS_PINNED_GENERATION "" CACHE STRING
   "Hash of the generation that a production build pins; empty for none")
+set(NOVA_KMS_CHAIN_SOURCES "" CACHE STRING "Chain sources of a production build; empty for Helios")
 set(NOVA_KMS_ODYN_URL http://127.0.0.1:18000 CACHE STRING "The enclave's Odyn, on loopback")
 
 # Checks an option now. An invalid value would otherwise show only when the node starts.
@@ -38,14 +39,45 @@ string(REPLACE 0x "" NOVA_KMS_PINNED_GENERATION ${NOVA_KMS_PINNED_GENERATION})
 nova_require(NOVA_KMS_ODYN_URL "http://(127\\.0\\.0\\.1|\\[::1\\]|localhost):[0-9]+"
   "http:// and 127.0.0.1, [::1] or localhost, with a port")
 
+# As sources_list_parse. The messages leave out the URLs, which may contain API keys.
+set(authorities ${CMAKE_CURRENT_SOURCE_DIR}/chain-sources.pem)
+if(NOT "${NOVA_KMS_CHAIN_SOURCES}" STREQUAL "")
+  string(REGEX MATCHALL "[^, ]+" urls "${NOVA_KMS_CHAIN_SOURCES}")
+  set(hosts "")
+  foreach(url IN LISTS urls)
+    string(LENGTH "${url}" length)
+    if(length LESS_EQUAL 256 AND NOT url MATCHES "://.*://"
+        AND url MATCHES "^https://([-A-Za-z0-9._]*[A-Za-z0-9])[.]?(:[0-9]+)?([/?][-A-Za-z0-9._:/?=&%+~]*)?$")
+      string(TOLOWER "${CMAKE_MATCH_1}" host)
+      list(APPEND hosts ${host})
+    endif()
+  endforeach()
+  list(REMOVE_DUPLICATES hosts)
+  list(LENGTH hosts host_count)
+  list(LENGTH urls count)
+  if(count LESS 3 OR count GREATER 5 OR NOT count EQUAL host_count)
+    message(FATAL_ERROR "NOVA_KMS_CHAIN_SOURCES: not allowed; it must be 3 to 5 https:// URLs on different hosts, "
+      "separated by commas, or empty. novakmsctl cluster init --chain-sources checks and writes it.")
+  endif()
+  list(JOIN urls "," NOVA_KMS_CHAIN_SOURCES)
+  file(STRINGS ${authorities} certificates REGEX "^-----BEGIN CERTIFICATE-----")
+  if(NOT certificates)
+    message(FATAL_ERROR "NOVA_KMS_CHAIN_SOURCES needs CA certificates in src/node/config/chain-sources.pem. "
+      "novakmsctl cluster init --chain-sources writes them.")
+  endif()
+endif()
+nova_embed(config_build_source_cas config/config.h ${authorities})
+
 nova_module(config
   SOURCES config.c $<IF:$<BOOL:${NOVA_KMS_PRODUCTION}>,production.c,development.c>
-  MODULES state state net identity attestation
+    config_build_source_cas.c
+  MODULES state net identity attestation
   LIBRARIES Uv::Uv)
 if(NOVA_KMS_PRODUCTION)
   target_compile_definitions(config PUBLIC
     NOVA_KMS_CHAIN_ID=${NOVA_KMS_CHAIN_ID} NOVA_KMS_APP_ID=${NOVA_KMS_APP_ID}
     NOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" NOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}"
+    NOVA_KMS_CHAIN_SOURCES="${NOVA_KMS_CHAIN_SOURCES}"
     NOVA_KMS_PINNED_GENERATION="${NOVA_KMS_PINNED_GENERATION}"
     NOVA_KMS_GENERATIONS="${NOVA_KMS_GENERATIONS}" NOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}")
 endif()

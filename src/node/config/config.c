@@ -66,7 +66,8 @@ static const struct config_row common_rows[] = {
            "How long one request to the light client may take. Raise it if the light client's "
            "upstream server is slow."),
     { "https_proxy", CONFIG_PROXY, FIELD(proxy), "", 0, 0,
-      "The HTTP CONNECT proxy for connections to other nodes. If unset, HTTPS_PROXY is used. "
+      "The HTTP CONNECT proxy for connections to other nodes and to chain sources. If unset, "
+      "HTTPS_PROXY is used. "
       "Ignored with --dev, and never used for Helios or Odyn." },
     { "no_proxy", CONFIG_NO_PROXY, FIELD(proxy), "", 0, 0,
       "Hosts that bypass the proxy: domains (including their subdomains), addresses, ranges "
@@ -105,6 +106,9 @@ static const struct config_row common_rows[] = {
            "How long cached registry data stays valid while the registry cannot be read."),
     NUMBER("HEAD_STALL_SECONDS", head_stall_s, "30", 1, 3600,
            "The chain is treated as unreadable if its head has not advanced for this long."),
+    NUMBER("CHAIN_HALT_SECONDS", halt_s, "7200", 0, 86400,
+           "With chain sources, how long the node keeps serving applications while every source "
+           "reports that the chain has halted. 0 treats a halted chain as unreadable."),
     NUMBER(
         "HASH_CONFIRMATIONS", hash_confirmations, "3", 1, 1000,
         "How many blocks must follow a change on chain before it counts as confirmed. This applies "
@@ -291,6 +295,8 @@ static RC parse_row(struct node_config *config, const struct config_row *row, co
         return parse_secret(config, text);
     case CONFIG_PATH:
         return parse_path(text, field);
+    case CONFIG_SOURCES:
+        return sources_list_parse(text, field, &(struct status){ 0 });
     case CONFIG_PROXY:
         return net_proxy_set_url(field, text);
     case CONFIG_NO_PROXY:
@@ -347,6 +353,9 @@ static const char *allowed_text(const struct config_row *row, char text[static A
     case CONFIG_PATH:
         fixed = "the path of a file, at most 1023 bytes without control characters";
         break;
+    case CONFIG_SOURCES:
+        fixed = SOURCES_LIST_ALLOWED;
+        break;
     case CONFIG_PROXY:
         fixed = NET_PROXY_URL_ALLOWED;
         break;
@@ -372,8 +381,8 @@ static void row_error(const struct config_row *row, const char *name, const char
     char value[LOG_PEER_TEXT_BYTES];
     char url[URL_SHOWN_BYTES];
     /* A value with line breaks may be a whole environment file, including secrets. */
-    bool is_secret =
-        row->type == CONFIG_SECRET || row->type == CONFIG_PROXY || strpbrk(text, "\r\n") != NULL;
+    bool is_secret = row->type == CONFIG_SECRET || row->type == CONFIG_PROXY ||
+                     row->type == CONFIG_SOURCES || strpbrk(text, "\r\n") != NULL;
     text = row->type == CONFIG_URL ? shown_url(row, text, url) : text;
     const char *shown = is_secret ? "(hidden)" : log_peer_text(span_str(text), value);
     add_error(errors, "%s=%s: not allowed; it must be %s\n", name, shown,
@@ -442,10 +451,13 @@ static void check_chain(const struct node_config *c, char errors[static CONFIG_E
     }
 }
 
-static void default_rows(struct node_config *out, struct config_rows rows) {
+/* A default can be invalid if it comes from a build option. */
+static void default_rows(struct node_config *out, struct config_rows rows,
+                         char errors[static CONFIG_ERRORS_BYTES]) {
     for (size_t i = 0; i < rows.count; i++) {
-        if (rows.at[i].default_text[0] != '\0') {
-            ASSERT(parse_row(out, &rows.at[i], rows.at[i].default_text).err == E_OK);
+        const struct config_row *row = &rows.at[i];
+        if (row->default_text[0] != '\0' && parse_row(out, row, row->default_text).err != E_OK) {
+            row_error(row, row->name, row->default_text, errors);
         }
     }
 }
@@ -502,9 +514,9 @@ RC config_load(struct node_config *out, unsigned omitted_parts, config_get_fn ge
                char errors[static CONFIG_ERRORS_BYTES]) {
     *out = (struct node_config){ .workers = cpu_count() };
     errors[0] = '\0';
-    default_rows(out, config_rows());
-    default_rows(out, config_build_rows());
-    default_rows(out, config_build_fixed());
+    default_rows(out, config_rows(), errors);
+    default_rows(out, config_build_rows(), errors);
+    default_rows(out, config_build_fixed(), errors);
     out->http_api = out->http_api && (omitted_parts & CONFIG_PART_HTTP_API) == 0;
     load_rows(out, config_rows(), get, ctx, errors);
     load_rows(out, config_build_rows(), get, ctx, errors);
@@ -582,6 +594,8 @@ void config_close(struct node_config *config) {
     secret_wipe(config->master_secret, sizeof(config->master_secret));
     config->has_master_secret = false;
     net_proxy_close(&config->proxy);
+    free(config->source_cas_bytes);
+    config->source_cas_bytes = NULL;
 }
 
 static void print_help_rows(struct config_rows rows, FILE *out) {
@@ -604,6 +618,13 @@ void config_print_help(FILE *out) {
     for (size_t i = 0; i < fixed.count; i++) {
         (void)fprintf(out, "  %s\n      %s\n      Cannot be set: this build fixes it as %s.\n",
                       fixed.at[i].name, fixed.at[i].help, fixed.at[i].default_text);
+    }
+}
+
+static void print_sources(const struct sources_list *list, FILE *out) {
+    char url[URL_SHOWN_BYTES];
+    for (size_t i = 0; i < list->count; i++) {
+        (void)fprintf(out, "%s%s", i == 0 ? "" : ",", url_show(list->at[i].url, url));
     }
 }
 
@@ -648,6 +669,9 @@ static void print_row(const struct node_config *config, const struct config_row 
         break;
     case CONFIG_PATH:
         (void)fputs(field, out);
+        break;
+    case CONFIG_SOURCES:
+        print_sources(field, out);
         break;
     case CONFIG_PROXY:
         if (config->proxy.target.port != 0) {

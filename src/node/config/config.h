@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "base/wallet.h"
+#include "ethereum/sources_list.h"
 #include "keys/custodians.h"
 #include "net/proxy.h"
 #include "registry/chain.h"
@@ -61,6 +62,7 @@ struct node_config {
     uint64_t registry_refresh_s;
     uint64_t registry_cache_ttl_s;
     uint64_t head_stall_s;
+    uint64_t halt_s;
     uint64_t hash_confirmations;
     uint64_t confirmation_s;
     uint64_t tick_s;
@@ -81,6 +83,11 @@ struct node_config {
     uint8_t pinned_generation[CONFIG_HASH_BYTES]; /* Zero: none. */
     uint8_t attestation_root[CONFIG_HASH_BYTES];
 
+    struct sources_list sources;
+    char source_cas_path[CONFIG_PATH_BYTES]; /* Empty when not set. */
+    struct span source_cas;                  /* PEM; by config_read_source_cas. */
+    uint8_t *source_cas_bytes; /* What source_cas borrows from, or NULL. Freed by config_close. */
+
     char custodians_path[CONFIG_PATH_BYTES]; /* Empty when not set. */
     struct custodians custodians;            /* By config_read_custodians. */
 
@@ -99,6 +106,7 @@ enum config_type {
     CONFIG_HASH, /* CONFIG_HASH_BYTES in hex. */
     CONFIG_SECRET,
     CONFIG_PATH,
+    CONFIG_SOURCES,
     CONFIG_PROXY,    /* A proxy's URL. The upper-case name is the fallback. */
     CONFIG_NO_PROXY, /* The proxy's exceptions, with the same fallback. */
 };
@@ -153,6 +161,10 @@ const char *config_meant(struct span name);
  * RECOVERY_CUSTODIANS. On error *why has a message. Returns the errors of file_read_text and
  * custodians_read. */
 RC config_read_custodians(struct node_config *config, struct status *why);
+/* Sets config->source_cas to the build's file or, in a development build, to CHAIN_SOURCES_CA_FILE.
+ * Returns the errors of file_read_text, with *why. */
+RC config_read_source_cas(struct node_config *config, struct status *why);
+extern const struct span config_build_source_cas; /* chain-sources.pem */
 /* Parses HOST:PORT. BAD_CONFIG unless the host is a numeric address or "localhost". */
 RC config_parse_address(const char *text, struct config_address *out);
 #define CONFIG_ADDRESS_TEXT_BYTES (CONFIG_HOST_BYTES + 9)

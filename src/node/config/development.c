@@ -7,6 +7,7 @@
 
 #include "attestation/attestation.h"
 #include "base/file.h"
+#include "base/text.h"
 #include "config/config.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
@@ -34,6 +35,12 @@ static const struct config_row rows[] = {
       0,
       "The SHA-256 of the root certificate that attestation documents must chain to. The default "
       "is the root of AWS Nitro Enclaves." },
+    { "CHAIN_SOURCES", CONFIG_SOURCES, FIELD(sources), "", 0, 0,
+      "The JSON-RPC servers whose majority the node believes. Without any, the node reads "
+      "Helios." },
+    { "CHAIN_SOURCES_CA_FILE", CONFIG_PATH, FIELD(source_cas_path), "", 0, 0,
+      "The PEM file with the only certificate authorities that are trusted for chain sources. If "
+      "unset, the build's file is used." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), "http://127.0.0.1:18000", 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "MASTER_SECRET_HEX", CONFIG_SECRET, FIELD(master_secret), "", 0, 0,
@@ -102,6 +109,31 @@ RC config_read_custodians(struct node_config *config, struct status *why) {
     if (rc.err != E_OK) {
         char shown[FILE_SHOWN_BYTES];
         status_lead(why, "RECOVERY_CUSTODIANS: %s ", file_shown(path, shown));
+    }
+    return rc;
+}
+
+static RC read_source_cas(struct node_config *config, struct status *why) {
+    config->source_cas = config_build_source_cas;
+    if (config->source_cas_path[0] != '\0') {
+        config->source_cas_bytes = malloc(SOURCES_CA_BYTES_MAX);
+        if (config->source_cas_bytes == NULL) {
+            return FAIL(why, NOMEM, "could not be read: out of memory");
+        }
+        struct writer buffer = { config->source_cas_bytes, 0, SOURCES_CA_BYTES_MAX };
+        TRY(file_read_text(config->source_cas_path, &buffer, &config->source_cas, why));
+    }
+    if (text_find(config->source_cas, "-----BEGIN CERTIFICATE-----").len == 0) {
+        return FAIL(why, BAD_CONFIG,
+                    "must name a PEM file with the chain sources' CA certificates");
+    }
+    return OK;
+}
+
+RC config_read_source_cas(struct node_config *config, struct status *why) {
+    const struct rc rc = config->sources.count == 0 ? OK : read_source_cas(config, why);
+    if (rc.err != E_OK) {
+        status_lead(why, "CHAIN_SOURCES_CA_FILE ");
     }
     return rc;
 }

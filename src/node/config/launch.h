@@ -32,7 +32,8 @@ struct node_cfg {
      * secret's hash come from the chain. signer and master_secret are not set. The node becomes
      * ready while it runs (startup/driver.h). */
     bool is_on_chain;
-    atomic_bool *chain_stop; /* The stop flag of *source. The node sets it at shutdown. */
+    struct registry_chain_cfg chain; /* For each thread that reads the chain. */
+    atomic_bool *chain_stop;         /* The stop flag of *source. The node sets it at shutdown. */
     struct identity_signer signer;
     struct secret *master_secret; /* KDF_MASTER_BYTES. The node copies and closes it. */
     struct state_development development;

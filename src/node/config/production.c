@@ -36,6 +36,12 @@ static const struct config_row fixed[] = {
       "descendants as the newest generation. Zero pins none." },
     { "ATTESTATION_ROOT_SHA256", CONFIG_HASH, FIELD(attestation_root), ATTESTATION_AWS_ROOT_HEX, 0,
       0, "The SHA-256 of the root certificate that attestation documents must chain to." },
+    { "CHAIN_SOURCES", CONFIG_SOURCES, FIELD(sources), NOVA_KMS_CHAIN_SOURCES, 0, 0,
+      "The JSON-RPC servers whose majority the node believes. Without any, the node reads "
+      "Helios." },
+    { "CHAIN_SOURCES_CA_FILE", CONFIG_PATH, FIELD(source_cas_path),
+      "src/node/config/chain-sources.pem", 0, 0,
+      "The PEM file with the only certificate authorities that are trusted for chain sources." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,
@@ -76,6 +82,12 @@ RC config_read_custodians(struct node_config *config, struct status *why) {
         status_lead(why, "the custodians that this build names: ");
     }
     return rc;
+}
+
+RC config_read_source_cas(struct node_config *config, struct status *why) {
+    (void)why; /* The build has checked the file. */
+    config->source_cas = config_build_source_cas;
+    return OK;
 }
 
 /* The node trusts this server's view of the chain, so the server must be inside the enclave. */

@@ -2,6 +2,7 @@
 /* Enforces a method's row, and audits the callers that it refuses (method.h). */
 #include "audit/audit.h"
 #include "dispatch/signed.h"
+#include "ethereum/sources.h"
 #include "state/stranded.h"
 
 static const struct status not_serving = { .code = STATUS_UNAVAILABLE,
@@ -64,10 +65,23 @@ static RC check_served(struct method_call *m) {
     return FAIL_FOR(&m->why, DENIED, WALLET_NOT_PERMITTED, STATE_NOT_SERVED);
 }
 
+/* Nobody can replace a stolen owner's key during a halt, so the longer service grants no such powers. */
+static RC check_halt(struct method_call *m) {
+    const struct method_row *row = m->row;
+    if (row->caller < METHOD_BY_CUSTODIAN || row->works_in_halt ||
+        row->states == METHOD_WHILE_ALWAYS || sources_halt_until_ms(m->env->shared.sources) == 0) {
+        return OK;
+    }
+    return FAIL(&m->why, UNAVAILABLE,
+                "the chain has halted; retry when it has caught up. Until then, you can take "
+                "backups and disable keys");
+}
+
 static RC check_row(struct method_call *m, const void *in) {
     const struct method_row *row = m->row;
     TRY(row->admit == NULL ? OK : row->admit(m));
     TRY(check_state(m));
+    TRY(check_halt(m));
     TRY(row->check == NULL ? OK : row->check(m, in));
     TRY(check_served(m));
     return method_is_signed(row) ? method_verify(m) : OK;

@@ -81,6 +81,8 @@ struct method_row {
     enum method_audit audit;
     const struct method_signing *signing; /* Required if the caller signs. */
     const struct status *wrong_state;     /* The error in other states. NULL: the usual one. */
+    /* While the chain has halted, a serving node refuses an owner's or a custodian's call without this. */
+    bool works_in_halt;
     /* Fails if the feature is off or overloaded. May be NULL. This and `check` set m->why. */
     RC (*admit)(struct method_call *m);
     /* Reads the request's credentials. It changes nothing, because the caller is not authorized yet. */

@@ -3,6 +3,7 @@
 #include "dispatch/node_service.h"
 
 #include "base/clock.h"
+#include "ethereum/sources.h"
 #include "replica/voters.h"
 #include "rpc/server.h"
 #include "state/degraded.h"
@@ -123,6 +124,33 @@ static bool add_live_members(const struct state_shared *shared, struct arena *ar
     return true;
 }
 
+/* Returns false without memory. */
+static bool add_sources(struct sources *sources, struct arena *arena,
+                        Novakms__V1__GetStatusResponse *out) {
+    if (sources == NULL) {
+        return true;
+    }
+    struct sources_report *at = arena_take(arena, SOURCES_COUNT_MAX * sizeof(*at));
+    Novakms__V1__ChainSource *items = arena_take(arena, SOURCES_COUNT_MAX * sizeof(*items));
+    out->chain_sources = arena_take(arena, SOURCES_COUNT_MAX * sizeof(Novakms__V1__ChainSource *));
+    if (at == NULL || items == NULL || out->chain_sources == NULL) {
+        return false;
+    }
+    out->n_chain_sources = sources_report(sources, at);
+    for (size_t i = 0; i < out->n_chain_sources; i++) {
+        novakms__v1__chain_source__init(&items[i]);
+        items[i].host = text_out(arena, at[i].host);
+        items[i].state = text_out(arena, sources_state_name(at[i].state));
+        items[i].detail = at[i].detail;
+        items[i].head_block = at[i].head_block;
+        out->chain_sources[i] = &items[i];
+        if (items[i].host == NULL || items[i].state == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static const char *cause_of(const struct state_readiness *readiness) {
     if (state_has_standing(readiness, STANDING_BLIND)) {
         return "chain_unknown";
@@ -174,6 +202,7 @@ void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStat
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
         !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, &now, arena, &out) ||
+        !add_sources(m->env->shared.sources, arena, &out) ||
         !add_live_members(&m->env->shared, arena, &out)) {
         fail_nomem(call);
         return;

@@ -302,6 +302,7 @@ RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status 
     driver->cfg = *cfg;
     TRY(init_bootstrap(driver));
     const struct tasks_cfg tasks = { .config = cfg->config,
+                                     .chain = cfg->chain,
                                      .peers = cfg->peers,
                                      .registry = cfg->registry,
                                      .keys = cfg->keys,

@@ -14,6 +14,7 @@ struct driver; /* Opaque. */
 /* All pointers are borrowed until driver_close. The callbacks run on the stepping thread. */
 struct driver_cfg {
     const struct node_config *config;
+    struct registry_chain_cfg chain;
     const struct cluster_questions *peers;
     struct registry_service *registry;
     struct keys_ring *keys;

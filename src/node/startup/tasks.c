@@ -43,8 +43,8 @@ struct tasks {
 /* ---- Lifecycle ---- */
 
 static RC open_chain(struct tasks *tasks, struct status *why) {
-    const struct node_config *config = tasks->cfg.config;
-    const struct registry_chain_cfg cfg = config_chain(config, &tasks->is_cancelled);
+    struct registry_chain_cfg cfg = tasks->cfg.chain;
+    cfg.stop = &tasks->is_cancelled;
     return chain_init(&tasks->chain, &cfg, why);
 }
 

@@ -17,6 +17,7 @@ struct tasks; /* Opaque. */
 
 struct tasks_cfg {
     const struct node_config *config; /* All pointers here are borrowed until tasks_close. */
+    struct registry_chain_cfg chain;
     const struct cluster_questions *peers;
     struct registry_service *registry; /* Supplies the other members. */
     struct keys_ring *keys;            /* Receives the secrets that this node generates. */

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "ethereum/sources.h"
+
 #define SAY(field, ...) (void)snprintf(field, sizeof(field), __VA_ARGS__)
 #define RUNBOOKS "docs/operators/runbooks/"
 
@@ -72,7 +74,7 @@ static void check_odyn(const struct state_snapshot *now, struct state_degradatio
     }
 }
 
-static void check_chain(struct state_status *status, uint64_t now_ms,
+static void check_chain(struct state_status *status, bool has_sources, uint64_t now_ms,
                         struct state_degradation *out) {
     struct state_chain_view view;
     state_status_chain(status, &view);
@@ -80,16 +82,34 @@ static void check_chain(struct state_status *status, uint64_t now_ms,
         return;
     }
     out->applies = true;
+    const char *guess =
+        has_sources ? "the sources are slow or behind" : "the light client is slow or behind";
     SAY(out->detail, "The view of the chain is stale: %s.",
-        view.failure.text[0] == '\0' ? "the light client is slow or behind" : view.failure.text);
+        view.failure.text[0] == '\0' ? guess : view.failure.text);
     make_printable(out->detail);
     SAY(out->fails,
         "New callers may be refused, and revocations are missed. Every call fails when the view "
         "expires, in %" PRIu64 " s.",
         view.expires_at_ms > now_ms ? (view.expires_at_ms - now_ms) / 1000 : 0);
-    SAY(out->action,
-        "Take a backup now, restart no node, and check the light client's upstream servers. "
-        "See " RUNBOOKS "slow-light-client.md.");
+    SAY(out->action, "Take a backup now, restart no node, and check %s.",
+        has_sources ? "the chain sources. See " RUNBOOKS "chain-source-failed.md"
+                    : "the light client's upstream servers. See " RUNBOOKS "slow-light-client.md");
+}
+
+static void check_halt(const struct sources *sources, uint64_t now_ms,
+                       struct state_degradation *out) {
+    const uint64_t until_ms = sources_halt_until_ms(sources);
+    out->applies = until_ms != 0;
+    if (out->applies) {
+        SAY(out->detail,
+            "Every chain source has reported that the chain has halted, or is catching up.");
+        SAY(out->fails,
+            "No node can join, and approvals, rotations, restores and owners' changes fail, except "
+            "disabling a key. Applications work for another %" PRIu64 " s, if no source fails.",
+            until_ms > now_ms ? (until_ms - now_ms) / 1000 : 0);
+        SAY(out->action, "Take a backup now, and restart no node and no application. See " RUNBOOKS
+                         "chain-halted.md.");
+    }
 }
 
 void state_degraded_read(const struct state_snapshot *now, struct state_status *status,
@@ -99,15 +119,19 @@ void state_degraded_read(const struct state_snapshot *now, struct state_status *
     struct state_degradation *chain = &out->at[DEGRADED_CHAIN_STALE];
     struct state_degradation *restore = &out->at[DEGRADED_AWAITING_RESTORE];
     struct state_degradation *odyn = &out->at[DEGRADED_ODYN_UNREACHABLE];
+    struct state_degradation *halt = &out->at[DEGRADED_CHAIN_HALTED];
+    *halt = (struct state_degradation){ .cause = "chain_halted" };
     *odyn = (struct state_degradation){ .cause = "odyn_unreachable" };
     *restore = (struct state_degradation){ .cause = "awaiting_restore" };
     *majority = (struct state_degradation){ .cause = "majority_lost" };
     *chain = (struct state_degradation){ .cause = "chain_stale" };
     if (now->serving) {
         check_majority(now, &cfg->app_registry, majority);
-        check_chain(status, now_ms, chain);
+        check_chain(status, cfg->sources != NULL, now_ms, chain);
+        check_halt(cfg->sources, now_ms, halt);
         check_restore(now, restore);
         check_odyn(now, odyn);
     }
-    out->is_any = majority->applies || chain->applies || restore->applies || odyn->applies;
+    out->is_any =
+        majority->applies || chain->applies || restore->applies || odyn->applies || halt->applies;
 }

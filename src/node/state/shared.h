@@ -17,6 +17,7 @@
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
 struct audit;       /* audit/audit.h */
+struct sources;     /* ethereum/sources.h */
 struct state_owner; /* state/owner.h */
 
 /* Set up before the workers start, unchanged while they run. */
@@ -30,7 +31,8 @@ struct state_shared {
     /* The workers' initial master secret. Zero: none until dispatch_runner_use_secret. */
     uint8_t secret_hash[KEYS_HASH_BYTES];
     const struct state_clock *clock;
-    bool is_on_chain; /* False in a development node. */
+    bool is_on_chain;        /* False in a development node. */
+    struct sources *sources; /* NULL: the build has no chain sources. */
     uint64_t kms_app_id;
     const struct state_served *served; /* NULL: all apps. */
     uint64_t chain_id;                 /* This and the next are the domain of statements. */

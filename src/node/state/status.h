@@ -45,11 +45,14 @@ struct state_development {
     const char *data;
 };
 
+struct sources; /* ethereum/sources.h */
+
 /* The initial status. Pointers are borrowed until state_status_close. */
 struct state_status_cfg {
     struct state_readiness *readiness;
     struct state_store *kv;
-    struct keys_ring *keys; /* For the statement signer. NULL: there is none. */
+    struct keys_ring *keys;        /* For the statement signer. NULL: there is none. */
+    const struct sources *sources; /* NULL: the build has no chain sources. */
     const char *version;
     const char *url;      /* The node's own URL. Empty if not known yet; see the setters. */
     struct wallet wallet; /* This and master_hash are zero if not known yet. */

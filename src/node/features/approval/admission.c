@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
+#include "ethereum/sources.h"
 #include "features/approval/internal.h"
 #include "keys/generations.h"
 #include "state/moment.h"
@@ -73,6 +74,12 @@ void admission_look(const struct admission *a, struct admission_view *out) {
     out->is_complete = !span_is_zero((struct span){ state.secret_hash, KEYS_HASH_BYTES }) &&
                        !state_readiness_is_closed(shared->readiness, READINESS_CHECK_GENERATIONS);
     keys_generation_standing(shared->keys, state.secret_hash, now.mono_ms, &out->standing);
+    /* Without KMSGenerations, a generation never stops being current by itself. */
+    if (sources_halt_until_ms(shared->sources) != 0 && out->standing.is_current) {
+        out->standing.is_last_in_halt = true;
+        out->standing.is_current = false;
+        out->standing.has_authority = false;
+    }
     out->is_serving = out->is_complete && state.in_service &&
                       span_is_zero((struct span){ state.hold, sizeof(state.hold) }) &&
                       state_readiness_admits(shared->readiness);

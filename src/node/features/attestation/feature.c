@@ -27,7 +27,7 @@ RC attest_connect(struct feature_env *env,
     const struct node_config *config = env->cfg->config;
     TRY(attest_issuer_init(&self->issuer, config->odyn_url, env->why));
     struct attest_members_cfg cfg = {
-        .chain = config_chain(config, env->cfg->chain_stop),
+        .chain = env->cfg->chain,
         .issuer = self->issuer,
         .unix_ms = unix_ms_cb,
         .request_cb = request_cb,

@@ -31,4 +31,5 @@ static const struct method_signing delegable = { .scope = PERMISSION_AUDIT, .lif
 
 METHOD(AuditService_ReadAudit, APPLICATION, SERVING, FAILURES, RESUMABLE, read_audit, "read_audit");
 METHOD_CHECKED(OwnerService_ReadAudit, APP_OR_REGISTRY_OWNER, SERVING, FAILURES, claim_read_audit,
-               RESUMABLE, owner_read_audit, "owner_read_audit", .signing = &delegable);
+               RESUMABLE, owner_read_audit, "owner_read_audit", .works_in_halt = true,
+               .signing = &delegable);

@@ -17,14 +17,18 @@ static const struct method_signing restoring = {
 
 /* A stranded node returns only files that are marked as unproven. */
 METHOD_CHECKED(BackupService_ReadBackup, REGISTRY_OWNER, SERVING_OR_STRANDED, EFFECTS,
-               backup_claim_read, DIRECT, backup_read, "read_backup", .signing = &taking);
+               backup_claim_read, DIRECT, backup_read, "read_backup", .works_in_halt = true,
+               .signing = &taking);
 METHOD_CHECKED(BackupService_CheckBackup, REGISTRY_OWNER, SERVING_OR_STRANDED, NOTHING,
-               CLAIM_TAKING, DIRECT, backup_check, "check_backup", .signing = &taking);
+               CLAIM_TAKING, DIRECT, backup_check, "check_backup", .works_in_halt = true,
+               .signing = &taking);
 METHOD_CHECKED(BackupService_ConfirmBackup, REGISTRY_OWNER, SERVING_NOT_STRANDED, NOTHING,
-               CLAIM_TAKING, DIRECT, backup_confirm, "confirm_backup", .signing = &taking);
+               CLAIM_TAKING, DIRECT, backup_confirm, "confirm_backup", .works_in_halt = true,
+               .signing = &taking);
 /* Anyone who has the file may learn its date and counts: the owner must see them before signing. */
 METHOD_CHECKED(BackupService_ShowBackup, REGISTRY_OWNER_IF_CLAIMED, SERVING_NOT_STRANDED, NOTHING,
-               backup_claim_show, DIRECT, backup_show, "show_backup", .signing = &restoring);
+               backup_claim_show, DIRECT, backup_show, "show_backup", .works_in_halt = true,
+               .signing = &restoring);
 METHOD_CHECKED(BackupService_RestoreBackup, REGISTRY_OWNER, SERVING_NOT_STRANDED, EFFECTS,
                backup_claim_restore, DIRECT, backup_restore, "restore_backup",
                .signing = &restoring);

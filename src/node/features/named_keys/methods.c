@@ -146,10 +146,12 @@ static const struct method_signing owner_only = {
 METHOD_CHECKED(OwnerService_CreateKey, APP_OWNER, SERVING, FAILURES, claim_create_key, RESUMABLE,
                owner_create_key, "owner_create_key", .signing = &delegable);
 METHOD_CHECKED(OwnerService_DescribeKey, APP_OWNER, SERVING, FAILURES, claim_describe_key,
-               RESUMABLE, owner_describe_key, "owner_describe_key", .signing = &delegable);
+               RESUMABLE, owner_describe_key, "owner_describe_key", .works_in_halt = true,
+               .signing = &delegable);
 METHOD_CHECKED(OwnerService_ListKeys, APP_OWNER, SERVING, FAILURES, claim_list_keys, RESUMABLE,
-               owner_list_keys, "owner_list_keys", .signing = &delegable);
+               owner_list_keys, "owner_list_keys", .works_in_halt = true, .signing = &delegable);
 METHOD_CHECKED(OwnerService_DisableKey, APP_OWNER, SERVING, FAILURES, claim_disable_key, RESUMABLE,
-               owner_disable_key, "owner_disable_key", .signing = &delegable);
+               owner_disable_key, "owner_disable_key", .works_in_halt = true,
+               .signing = &delegable);
 METHOD_CHECKED(OwnerService_EnableKey, APP_OWNER, SERVING, FAILURES, claim_enable_key, RESUMABLE,
                owner_enable_key, "owner_enable_key", .signing = &owner_only);

@@ -63,7 +63,8 @@ METHOD(RecoveryService_GetChallenge, ANYBODY, ALWAYS, NOTHING, DIRECT, recovery_
 METHOD(RecoveryService_FetchShare, ANYBODY, SERVING_OR_STRANDED, EFFECTS, DIRECT,
        recovery_serve_fetch, "fetch_share", .wrong_state = &no_shares);
 METHOD_CHECKED(RecoveryService_ConfirmShare, CUSTODIAN, SERVING, EFFECTS, check_holder, DIRECT,
-               recovery_serve_confirm, "confirm_share", .wrong_state = &no_shares);
+               recovery_serve_confirm, "confirm_share", .works_in_halt = true,
+               .wrong_state = &no_shares);
 METHOD_CHECKED(RecoveryService_GiveShare, CUSTODIAN_IF_CLAIMED, ALWAYS, EFFECTS, check_giver,
                DIRECT, recovery_serve_give, "give_share");
 /* Only while serving: if the chain cannot be read, the cached owner may be out of date. */

@@ -43,7 +43,9 @@ static bool apply(const struct rotator *self, const uint8_t *root,
     }
     if (confirmed != NULL) {
         rotation_note_chain(r, confirmed);
-        r->fresh_until_ms = max_of(r->fresh_until_ms, fresh_until_ms);
+        uint64_t *until_ms =
+            chain_is_halted(self->chain) ? &r->halted_until_ms : &r->fresh_until_ms;
+        *until_ms = max_of(*until_ms, fresh_until_ms);
         r->served_count = state_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
@@ -59,7 +61,7 @@ static RC check_recent(struct rotator *self, struct status *why) {
     if (!self->seen.is_exact) {
         return FAIL(why, UNAVAILABLE, "it is not known whether the newest entry is confirmed");
     }
-    if (self->network.block_age_ms_max == 0) {
+    if (self->network.block_age_ms_max == 0 || chain_is_halted(self->chain)) {
         return OK;
     }
     TRY(odyn_lease_open(&self->odyn, why));

@@ -59,7 +59,7 @@ static RC start_cb(struct feature_env *env, void *state) {
     const struct rotator_network network = {
         .cluster = env->cluster,
         .registry = env->registry,
-        .chain = config_chain(config, env->cfg->chain_stop),
+        .chain = env->cfg->chain,
         .odyn_url = config->odyn_url,
         .tick_ms = (uint32_t)config->tick_s * 1000,
         .fresh_ms = (config->tick_s + config->registry_cache_ttl_s) * 1000,

@@ -48,4 +48,5 @@ METHOD_CHECKED(OwnerService_SetSecret, APP_OWNER, SERVING, FAILURES, claim_set_s
 METHOD_CHECKED(OwnerService_DeleteSecret, APP_OWNER, SERVING, FAILURES, claim_delete_secret,
                RESUMABLE, secrets_owner_delete, "owner_delete_secret", .signing = &delegable);
 METHOD_CHECKED(OwnerService_ListSecrets, APP_OWNER, SERVING, FAILURES, claim_list_secrets,
-               RESUMABLE, owner_list_secrets, "owner_list_secrets", .signing = &delegable);
+               RESUMABLE, owner_list_secrets, "owner_list_secrets", .works_in_halt = true,
+               .signing = &delegable);

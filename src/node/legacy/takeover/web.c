@@ -17,9 +17,8 @@ _Static_assert(TAKEOVER_WEB_COUNT_MAX <= HTTP_CLIENT_REQUEST_COUNT_MAX, "one sen
 struct takeover_web {
     const struct net_proxy *proxy;
     struct http_client *http;
-    char proxy_url[NET_URL_BYTES];
-    char proxy_header[NET_PROXY_AUTHORIZATION_BYTES + 32]; /* Holds the proxy's password. */
     /* The requests in flight. They are too large for the stack. */
+    struct http_client_proxy proxies[TAKEOVER_WEB_COUNT_MAX];
     char urls[TAKEOVER_WEB_COUNT_MAX][URL_BYTES];
     struct http_client_request requests[TAKEOVER_WEB_COUNT_MAX];
     struct http_client_response responses[TAKEOVER_WEB_COUNT_MAX];
@@ -56,22 +55,14 @@ static bool header_cb(void *ctx, struct span line) {
 static RC prepare(struct takeover_web *web, struct takeover_request *r, size_t idx) {
     struct net_target target;
     TRY(net_target_parse(span_str(r->base), &target));
-    bool is_proxied = net_proxy_covers(web->proxy, &target);
-    if (is_proxied) {
-        char text[NET_TARGET_BYTES];
-        (void)snprintf(web->proxy_url, sizeof(web->proxy_url), "http://%s",
-                       net_target_format(&web->proxy->target, text));
-        (void)snprintf(web->proxy_header, sizeof(web->proxy_header), "Proxy-Authorization: %s",
-                       web->proxy->authorization);
-    }
+    net_proxy_for_http(web->proxy, &target, &web->proxies[idx]);
     (void)snprintf(web->urls[idx], URL_BYTES, "%s%s", r->base, r->path);
     web->requests[idx] = (struct http_client_request){
         .url = web->urls[idx],
         .headers = r->fields,
         .body = r->body,
-        .proxy = is_proxied ? web->proxy_url : "",
-        .proxy_header =
-            is_proxied && web->proxy->authorization[0] != '\0' ? web->proxy_header : NULL,
+        .proxy = web->proxies[idx].url,
+        .proxy_header = web->proxies[idx].header,
         .timeout_ms = r->timeout_ms,
         .body_bytes_max = r->answer_bytes_max,
         .ctx = r,
@@ -115,7 +106,7 @@ void takeover_web_do(struct takeover_web *web, struct takeover_request *requests
         sent_count += requests[i].rc.err == E_OK ? 1 : 0;
     }
     http_client_send(web->http, web->requests, web->responses, sent_count);
-    secret_wipe(web->proxy_header, sizeof(web->proxy_header));
+    secret_wipe(web->proxies, sizeof(web->proxies));
     for (size_t i = 0; i < sent_count; i++) {
         struct takeover_request *r = web->requests[i].ctx;
         r->rc = take_response(r, &web->responses[i]);

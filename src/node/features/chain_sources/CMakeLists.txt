@@ -1,0 +1,3 @@
+nova_module(feature_chain_sources
+  SOURCES feature.c
+  MODULES dispatch)
