@@ -8,13 +8,20 @@
 #include "aws_kms/key.h"
 #include "base/text.h"
 #include "libnovakms/connect.h"
+#include "libnovakms/members.h"
 
 #define WAIT_MS_MAX (24ull * 3600 * 1000)
+/* With a pinned signer, the chain only finds nodes. They serve for as long through a halt. */
+#define PINNED_TTL_MS (2ull * 3600 * 1000)
 #define PORT_ALLOWED "a port from 1 to 65535, or 0 for any free one"
 #define FIELD(name) offsetof(struct agent_options, name)
 
 static bool parse_wait(const char *text, void *field) {
     return cli_parse_duration(text, WAIT_MS_MAX, field);
+}
+
+static bool parse_ttl(const char *text, void *field) {
+    return cli_parse_duration(text, CLIENT_LIST_TTL_MAX_MS, field) && *(uint64_t *)field > 0;
 }
 
 static bool parse_port(const char *text, void *field) {
@@ -81,6 +88,10 @@ static const struct cli_option options[] = {
       "Where gRPC is served, in a directory of mode 0700." },
     { "wait", "TIME", NULL, 0, parse_wait, FIELD(wait_ms), "a time such as 30s or 5m, at most 1d",
       "Delay COMMAND until keys are available, for at most TIME." },
+    /* It has no variable: the host must not be able to hide a node's revocation for longer. */
+    { "registry-ttl", "TIME", NULL, 0, parse_ttl, FIELD(registry_ttl_ms),
+      "a time such as 3m or 2h, at most 1d",
+      "How long the last list of nodes is used. Default 2h with --app, otherwise 3m." },
     /* It has no variable: the image decides which names may be set, and may not control the environment. */
     { "secrets-env", "NAME,...", NULL, 0, parse_secret_names, FIELD(secret_names),
       "given once, with 1 to 256 different names of environment variables other "
@@ -225,6 +236,9 @@ static RC read_app(struct agent_options *o, struct status *why) {
                         "begin with alias/, because the key id alias/NAME means the key NAME.",
                         file.keys[i].line);
         }
+    }
+    if (file.is_bound && o->registry_ttl_ms == 0) {
+        o->registry_ttl_ms = PINNED_TTL_MS;
     }
     o->app = &file;
     return OK;

@@ -23,6 +23,7 @@ struct agent_options {
     const char *odyn_url;   /* NULL: the identity is in where. */
     const char *socket;     /* NULL: not given. */
     uint64_t wait_ms;
+    uint64_t registry_ttl_ms; /* 0: the library's default. */
     const char *secret_names; /* A list for text_setting and text_next. NULL: not given. */
     uint64_t app_id;          /* 0: any. */
     struct agent_key_list keys;

@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "libnovakms/connect.h"
 
-/* Interval after a successful probe. Short enough that calls never wait for the member list or a
- * connection. */
+/* Interval after a successful probe. Short enough that the member list and the connection stay
+ * fresh. */
 #define PROBE_MS 15000u
 /* Backoff after a failed probe. */
 #define PAUSE_MS_MIN 100u
@@ -28,8 +28,18 @@ static void on_odyn_failed(const char *why) {
     LOG_LIMITED(WARN, "agent.sign", "%s", why);
 }
 
+static void on_standby(const char *target) {
+    LOG_LIMITED(INFO, "agent.standby", "node=%s", target);
+}
+
+static void on_silent(const char *target) {
+    LOG_LIMITED(WARN, "agent.failover", "node=%s has stopped responding; calls go to a standby",
+                target);
+}
+
 static enum novakms_code connect_client(struct agent_upstream *u, struct status *why) {
-    const struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
+    struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
+    cfg.registry_ttl_ms = (uint32_t)u->options->registry_ttl_ms;
     const char *odyn_url = u->options->odyn_url;
     if (u->options->app != NULL) {
         const struct client_app_cfg app = { &cfg, odyn_url, u->timer.loop };
@@ -49,6 +59,7 @@ static RC open_client(struct agent_upstream *u, struct status *why) {
     if (u->options->where.attestation_root != NULL) {
         LOG(WARN, "agent.attestation", "--attestation-root is set: this is only for tests");
     }
+    client_set_resident(u->client, on_standby, on_silent);
     client_watch_odyn(u->client, on_odyn_failed);
     if (why->text[0] != '\0') {
         LOG(WARN, "agent.identity", "%s", why->text);
@@ -82,6 +93,9 @@ static void note_failure(struct agent_upstream *u, const char *text) {
         LOG(WARN, "agent.unready", "%s", line);
     }
     status_set(&u->state, STATUS_UNAVAILABLE, "%s", text);
+    if (u->client != NULL) { /* Calls must not pile up during a long outage. */
+        client_set_persistent(u->client, false);
+    }
     probe_in(u, u->pause_ms);
     u->pause_ms = 2 * u->pause_ms < PAUSE_MS_MAX ? 2 * u->pause_ms : PAUSE_MS_MAX;
 }
@@ -91,6 +105,7 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
         LOG(INFO, "agent.ready", "app=%" PRIu64 " instance=%" PRIu64, caller->app_id,
             caller->instance_id);
         u->state = (struct status){ .code = STATUS_OK };
+        client_set_persistent(u->client, true);
         u->serving_cb(u->ctx);
     }
     u->pause_ms = PAUSE_MS_MIN;

@@ -1,7 +1,7 @@
 nova_module(libnovakms
   SOURCES app_file.c app_key.c call.c client.c connect.c credential.c defaults.c dev.c guard.c idempotency.c
           identity.c keeper.c key_ops.c members.c older.c ops.c order.c pin.c policy.c proxy.c raw.c result.c screen.c
-          servers.c start.c statement.c trust.c users.c
+          servers.c standby.c start.c statement.c trust.c users.c
   MODULES base crypto attestation formats odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")

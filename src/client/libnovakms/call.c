@@ -10,6 +10,10 @@
 #include "libnovakms/client.h"
 #include "libnovakms/older.h"
 
+/* A call with about the default timeout or more stops waiting for a first member list this long before its deadline.
+ * It then fails with UNAVAILABLE, which tells the caller that nothing was executed. */
+#define LIST_MARGIN_MS 1000u
+
 /* ---- The end of a call ---- */
 
 static void call_free(struct client_call *call) {
@@ -63,17 +67,23 @@ static void on_ready(uv_timer_t *timer) {
     client_tell_ready(timer->data);
 }
 
-/* Delivers an error in the next loop iteration, never inside the function that starts the call. */
-static void tell_later(struct client_call *call, const struct status *why) {
-    call->ready = failed_result(call, why);
+/* Delivers a result in the next loop iteration, never inside the function that starts the call. */
+static void deliver_later(struct client_call *call, struct novakms_result *result) {
+    call->ready = result;
     int error = uv_timer_start(&call->client->ready_timer, on_ready, 0, 0);
     ASSERT(error == 0); /* Fails only for a closing handle. */
+}
+
+static void tell_later(struct client_call *call, const struct status *why) {
+    deliver_later(call, failed_result(call, why));
 }
 
 /* ---- Attempts ---- */
 
 static RC attempt(struct client_call *call, struct status *why);
 static void wait_for_list(struct client_call *call);
+static void wait_until(struct client_call *call, enum client_wait_cause cause, uint64_t at_ms);
+static RC try_when_listed(struct client_call *call, struct status *why);
 static void admit(struct client_call *call);
 
 /* There is no memory for the response. A write still reports its effect. */
@@ -159,17 +169,33 @@ static size_t pick(struct client_call *call) {
     struct novakms *client = call->client;
     size_t idx = client_servers_pick_connected(client, call->slow_mask);
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
-        idx = client_servers_pick(client, call->server_idx + 1, call->tried_mask);
+        const bool has_switched = call->switch_count != client->standby.switch_count;
+        idx = client_servers_pick(
+            client, has_switched ? client->preferred_idx : call->server_idx + 1, call->tried_mask);
     }
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
         client_servers_renew(call);
         idx = client_servers_pick(client, call->server_idx + 1, call->tried_mask);
     }
-    if (idx == NOVAKMS_SERVER_COUNT_MAX) {
+    /* A call that is waiting for any node to return must not stay with one that hangs. */
+    if (idx == NOVAKMS_SERVER_COUNT_MAX && call->pause_count == 0) {
         idx = client_servers_pick(client, 0, ~call->slow_mask);
     }
     call->slow_mask &= idx < NOVAKMS_SERVER_COUNT_MAX ? ~(1u << idx) : UINT32_MAX;
     return idx;
+}
+
+/* Returns true if a call that has tried every server gets another round. */
+static bool should_pause(const struct client_call *call, enum client_next next) {
+    return next != CLIENT_NEXT_NONE &&
+           client_policy_is_outage(call->rank, call->failure.status.reason) &&
+           clock_mono_ms() < call->retry_until_ms;
+}
+
+static void pause_call(struct client_call *call) {
+    const uint64_t at_ms = clock_mono_ms() + client_policy_pause_ms(call->pause_count++);
+    wait_until(call, CLIENT_WAITS_TO_RETRY,
+               at_ms < call->retry_until_ms ? at_ms : call->retry_until_ms);
 }
 
 /* Chooses the server for the next attempt. Returns false if there is none. */
@@ -182,13 +208,13 @@ static bool choose_next(struct client_call *call, enum client_next next, bool is
     call->again_mask |= next == CLIENT_NEXT_ANY ? 1u << call->server_idx : 0;
     /* A skipped node must not cost the accepted ones their retries. */
     call->attempt_count -= is_rejection ? 1 : 0;
+    const bool may_repeat =
+        call->attempt_count < client->attempt_count_max && !should_pause(call, next);
     size_t idx = pick(call);
-    if (idx == NOVAKMS_SERVER_COUNT_MAX && is_rejection &&
-        call->attempt_count < client->attempt_count_max) {
+    if (idx == NOVAKMS_SERVER_COUNT_MAX && is_rejection && may_repeat) {
         idx = client_servers_pick(client, call->server_idx + 1, ~call->again_mask);
     }
-    if (idx == NOVAKMS_SERVER_COUNT_MAX && next == CLIENT_NEXT_ANY &&
-        call->attempt_count < client->attempt_count_max) {
+    if (idx == NOVAKMS_SERVER_COUNT_MAX && next == CLIENT_NEXT_ANY && may_repeat) {
         idx = client_servers_pick(client, call->server_idx + 1, 0);
     }
     call->server_idx = idx < NOVAKMS_SERVER_COUNT_MAX ? idx : call->server_idx;
@@ -198,22 +224,25 @@ static bool choose_next(struct client_call *call, enum client_next next, bool is
 /* A rejected server may have registered since the list was read, so refresh it once per call. */
 static bool should_read_list(const struct client_call *call, enum client_next next) {
     return next != CLIENT_NEXT_NONE && call->rejection[0] != '\0' &&
-           call->client->members.is_outdated && !call->has_waited;
+           call->client->members.is_outdated && !call->has_waited && call->pause_count == 0;
 }
 
 /* Before another round of attempts, whose errors replace those of this one. */
 static void forget_failures(struct client_call *call) {
     call->rank = call->rank == CLIENT_RANK_UNDECIDED ? call->rank : CLIENT_RANK_NONE;
     call->rejection[0] = '\0';
+    call->pause_count = 0;
 }
 
 /* Returns the failure to report. A server that is unreachable or silent makes it retryable, but a rejected one may
  * explain it. */
 static struct novakms_result *last_failure(struct client_call *call) {
     const bool is_unreached = call->rank == CLIENT_RANK_UNREACHED;
+    if (is_unreached && (call->rejection[0] != '\0' || call->pause_count > 0)) {
+        call->failure.status.code =
+            STATUS_UNAVAILABLE; /* Also after a timeout: nothing was sent. */
+    }
     if ((is_unreached || call->rank == CLIENT_RANK_SILENT) && call->rejection[0] != '\0') {
-        /* UNAVAILABLE also after a timeout, if nothing was sent. */
-        call->failure.status.code = is_unreached ? STATUS_UNAVAILABLE : call->failure.status.code;
         /* A timeout during the backoff after a rejection already repeats it. */
         if (!span_has_prefix(span_str(call->failure.status.text), span_str(call->rejection))) {
             status_lead(&call->failure.status, "%s; and ", call->rejection);
@@ -236,7 +265,10 @@ static void note_failure(struct client_call *call, const struct client_try *fail
                          const struct rpc_outcome *outcome) {
     const enum client_rank rank = client_policy_rank(failed);
     call->maybe_executed = call->maybe_executed || client_try_may_have_written(failed);
-    if (rank >= call->rank) {
+    /* A later round often ends within the channel's backoff, which says nothing new. */
+    const bool is_news = call->pause_count == 0 || failed->executed != RPC_NOT_EXECUTED ||
+                         failed->code != STATUS_DEADLINE_EXCEEDED;
+    if (rank >= call->rank && is_news) {
         call->rank = rank;
         call->failure = *outcome;
         explain_unimplemented(call, &call->failure);
@@ -262,6 +294,8 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
         if (attempt(call, &why).err != E_OK) {
             deliver(call, failed_result(call, &why));
         }
+    } else if (should_pause(call, next)) {
+        pause_call(call);
     } else if (should_read_list(call, next)) {
         call->has_waited = true;
         forget_failures(call);
@@ -282,10 +316,17 @@ static void choose_preferred(const struct client_call *call, const struct rpc_ou
         outcome->executed == RPC_NOT_EXECUTED &&
         (outcome->refusal == RPC_NOT_REFUSED || outcome->refusal == RPC_REFUSED_IN_SCREENING) &&
         outcome->status.code != STATUS_CANCELLED;
-    if (outcome->executed == RPC_ANSWERED && outcome->status.code != STATUS_UNAVAILABLE) {
+    /* A late response must not lead back to a node that was left for its silence. */
+    if (call->switch_count != client->standby.switch_count ||
+        outcome->status.code == STATUS_CANCELLED) {
+        return;
+    }
+    const bool is_served =
+        outcome->executed == RPC_ANSWERED && outcome->status.code != STATUS_UNAVAILABLE;
+    client->servers[call->server_idx].is_serving = is_served && client->standby.is_enabled;
+    if (is_served) {
         client->preferred_idx = call->server_idx;
-    } else if (client->preferred_idx == call->server_idx &&
-               outcome->status.code != STATUS_CANCELLED) {
+    } else if (client->preferred_idx == call->server_idx) {
         client->preferred_idx = (call->server_idx + 1) % NOVAKMS_SERVER_COUNT_MAX;
     }
 }
@@ -333,7 +374,13 @@ static RC attempt(struct client_call *call, struct status *why) {
     call->has_head_start = (untried_count > 1 || call->slow_mask != 0) && wait_ms < try_ms &&
                            !rpc_channel_is_connected(channel);
     wait_ms = call->has_head_start ? wait_ms : try_ms;
+    if (call->pause_count > 0) {
+        const uint64_t rest_ms = call->retry_until_ms > now_ms ? call->retry_until_ms - now_ms : 1;
+        wait_ms = rest_ms < CLIENT_HEAD_START_MS ? (uint32_t)rest_ms : CLIENT_HEAD_START_MS;
+    }
     call->has_share = wait_ms < left_ms;
+    call->switch_count = client->standby.switch_count;
+    client_standby_watch(client);
     call->tried_mask |= 1u << call->server_idx;
     call->attempt_count++;
     client_order_show(call);
@@ -352,7 +399,7 @@ static RC attempt(struct client_call *call, struct status *why) {
     return OK;
 }
 
-/* ---- Waiting for the member list, or for the hooks ---- */
+/* ---- Waiting for the member list, the hooks or another round ---- */
 
 /* Makes a call's first attempt, or its first with a new list. */
 static RC try_first(struct client_call *call, struct status *why) {
@@ -370,12 +417,12 @@ static RC try_first(struct client_call *call, struct status *why) {
 
 static void on_wait_over(uv_timer_t *timer);
 
-/* Arms the timer for the earliest deadline among the waiting calls. */
+/* Arms the timer for the earliest end of a wait. */
 static void arm_wait(struct novakms *client) {
     uint64_t at_ms = UINT64_MAX;
     for (const struct client_call *call = client->calls; call != NULL; call = call->next) {
-        if (call->wait != CLIENT_WAITS_NOT && call->deadline_at_ms < at_ms) {
-            at_ms = call->deadline_at_ms;
+        if (call->wait != CLIENT_WAITS_NOT && call->wake_at_ms < at_ms) {
+            at_ms = call->wake_at_ms;
         }
     }
     (void)uv_timer_stop(&client->wait_timer);
@@ -388,31 +435,22 @@ static void arm_wait(struct novakms *client) {
     ASSERT(error == 0); /* Fails only for a closing handle. */
 }
 
-static void end_waiting(struct client_call *call, const struct status *why) {
-    call->wait = CLIENT_WAITS_NOT;
-    tell_later(call, why);
-}
-
-static void on_wait_over(uv_timer_t *timer) {
-    struct novakms *client = timer->data;
-    uint64_t now_ms = clock_mono_ms();
-    for (struct client_call *call = client->calls; call != NULL; call = call->next) {
-        if (call->wait != CLIENT_WAITS_NOT && now_ms >= call->deadline_at_ms) {
-            struct status why;
-            status_set(&why, STATUS_DEADLINE_EXCEEDED, "%s",
-                       call->wait == CLIENT_WAITS_FOR_HOOKS
-                           ? "no node returned the key's record before the call's deadline"
-                           : "the registry was not read before the call's deadline, so no server "
-                             "could be verified");
-            end_waiting(call, &why);
-        }
-    }
-    arm_wait(client);
-}
-
-static void wait_for_list(struct client_call *call) {
-    call->wait = CLIENT_WAITS_FOR_LIST;
+static void wait_until(struct client_call *call, enum client_wait_cause cause, uint64_t at_ms) {
+    call->wait = cause;
+    call->wake_at_ms = at_ms;
     arm_wait(call->client);
+}
+
+/* The read continues in the background if the call stops waiting. */
+static void wait_for_list(struct client_call *call) {
+    const uint64_t now_ms = clock_mono_ms();
+    uint64_t wait_ms = call->deadline_at_ms > now_ms ? call->deadline_at_ms - now_ms : 0;
+    if (!call->has_waited && client_members_are_usable(&call->client->members)) {
+        wait_ms = wait_ms / 2 < CLIENT_LIST_GRACE_MS ? wait_ms / 2 : CLIENT_LIST_GRACE_MS;
+    } else if (wait_ms > NOVAKMS_TIMEOUT_DEFAULT_MS - LIST_MARGIN_MS) {
+        wait_ms -= LIST_MARGIN_MS;
+    }
+    wait_until(call, CLIENT_WAITS_FOR_LIST, now_ms + wait_ms);
     client_members_read(&call->client->members); /* For a file, this resumes the call. */
 }
 
@@ -426,6 +464,46 @@ static void resume(struct client_call *call) {
     if (rc.err != E_OK) {
         tell_later(call, &why);
     }
+}
+
+/* Continues a call whose wait has run out. The call may be gone afterwards. */
+static void wake(struct client_call *call, uint64_t now_ms) {
+    const enum client_wait_cause cause = call->wait;
+    struct status why = { 0 };
+    call->wait = CLIENT_WAITS_NOT;
+    if (cause == CLIENT_WAITS_TO_RETRY) {
+        if (now_ms >= call->retry_until_ms) {
+            deliver_later(call, last_failure(call));
+        } else if (try_when_listed(call, &why).err != E_OK) {
+            tell_later(call, &why);
+        }
+    } else if (now_ms < call->deadline_at_ms) {
+        resume(call);
+    } else {
+        status_set(&why, STATUS_DEADLINE_EXCEEDED, "%s",
+                   cause == CLIENT_WAITS_FOR_HOOKS
+                       ? "no node returned the key's record before the call's deadline"
+                       : "the registry was not read before the call's deadline, so no server "
+                         "could be verified");
+        tell_later(call, &why);
+    }
+}
+
+static struct client_call *find_due(struct novakms *client, uint64_t now_ms) {
+    struct client_call *call = client->calls;
+    while (call != NULL && (call->wait == CLIENT_WAITS_NOT || call->wake_at_ms > now_ms)) {
+        call = call->next;
+    }
+    return call;
+}
+
+static void on_wait_over(uv_timer_t *timer) {
+    struct novakms *client = timer->data;
+    const uint64_t now_ms = clock_mono_ms();
+    for (struct client_call *call = NULL; (call = find_due(client, now_ms)) != NULL;) {
+        wake(call, now_ms);
+    }
+    arm_wait(client);
 }
 
 static struct client_call *find_waiting(struct novakms *client, uint64_t last_id) {
@@ -448,7 +526,8 @@ void client_resume(struct novakms *client) {
 static void cancel_waiting(struct client_call *call) {
     struct status why;
     status_set(&why, STATUS_CANCELLED, "the call was cancelled");
-    end_waiting(call, &why);
+    call->wait = CLIENT_WAITS_NOT;
+    tell_later(call, &why);
 }
 
 void client_cancel_waiting(struct novakms *client) {
@@ -497,8 +576,7 @@ static void admit(struct client_call *call) {
     call->attempt_count = 0;
     struct rc rc = call->is_hooked ? call->client->hooks->admit(call, &why) : OK;
     if (rc.err == E_AGAIN) {
-        call->wait = CLIENT_WAITS_FOR_HOOKS;
-        arm_wait(call->client);
+        wait_until(call, CLIENT_WAITS_FOR_HOOKS, call->deadline_at_ms);
         client_wake_hooks(call->client);
         return;
     }

@@ -145,8 +145,9 @@ static RC make(struct novakms **out, struct uv_loop_s *loop) {
         free_client(client);
         return rc;
     }
-    uv_timer_t *const timers[] = { &client->ready_timer, &client->poll_timer, &client->wait_timer,
-                                   &client->hooks_timer };
+    uv_timer_t *const timers[] = { &client->ready_timer,         &client->poll_timer,
+                                   &client->wait_timer,          &client->hooks_timer,
+                                   &client->standby.watch_timer, &client->standby.upkeep_timer };
     for (; client->handle_count < sizeof(timers) / sizeof(timers[0]); client->handle_count++) {
         const int error = uv_timer_init(client->loop, timers[client->handle_count]);
         ASSERT(error == 0); /* Cannot fail: it only fills the struct. */
@@ -229,6 +230,8 @@ static void on_io_closed(void *ctx) {
     uv_close((uv_handle_t *)&client->poll_timer, on_handle_closed);
     uv_close((uv_handle_t *)&client->wait_timer, on_handle_closed);
     uv_close((uv_handle_t *)&client->hooks_timer, on_handle_closed);
+    uv_close((uv_handle_t *)&client->standby.watch_timer, on_handle_closed);
+    uv_close((uv_handle_t *)&client->standby.upkeep_timer, on_handle_closed);
 }
 
 /* One turn after the last channel is gone, as net_io_close asks. */
@@ -255,6 +258,8 @@ static void close_client(struct novakms *client, void *data, novakms_close_cb cl
     (void)uv_timer_stop(&client->ready_timer);
     (void)uv_timer_stop(&client->wait_timer);
     (void)uv_timer_stop(&client->hooks_timer);
+    (void)uv_timer_stop(&client->standby.watch_timer);
+    (void)uv_timer_stop(&client->standby.upkeep_timer);
     if (client->members.is_reading) {
         client->hold_count++;
         client_members_stop(&client->members);

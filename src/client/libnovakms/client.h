@@ -2,8 +2,8 @@
 /* Private definitions of libnovakms (novakms.h). A client has one RPC channel per server, retries
  * calls across them, and converts generated messages to the public structs. One thread.
  *
- * Each file calls only those before it: result.c, order.c, credential.c, servers.c, dev.c, call.c, start.c, the tables
- * of calls (ops.c, key_ops.c), raw.c, client.c. */
+ * Each file calls only those before it: result.c, order.c, credential.c, servers.c, standby.c, dev.c, call.c,
+ * start.c, the tables of calls (ops.c, key_ops.c), raw.c, client.c. */
 #pragma once
 
 #include <uv.h>
@@ -211,7 +211,12 @@ struct client_shown {
     Novakms__V1__Stamp *given; /* A forwarded request's own timestamp, or NULL. */
 };
 
-enum client_wait_cause { CLIENT_WAITS_NOT, CLIENT_WAITS_FOR_LIST, CLIENT_WAITS_FOR_HOOKS };
+enum client_wait_cause {
+    CLIENT_WAITS_NOT,
+    CLIENT_WAITS_FOR_LIST,
+    CLIENT_WAITS_FOR_HOOKS,
+    CLIENT_WAITS_TO_RETRY
+};
 
 struct client_call {
     struct client_call *prev;
@@ -224,7 +229,11 @@ struct client_call {
     struct client_shown seen; /* The timestamps sent in the last attempt. */
     struct client_shown wrote;
     uint64_t deadline_at_ms;
+    uint64_t retry_until_ms; /* No further round of attempts begins later. 0: there is only one. */
+    uint32_t pause_count;    /* Pauses between rounds so far. */
+    uint32_t switch_count;   /* client_standby's, when this attempt began. */
     enum client_wait_cause wait;
+    uint64_t wake_at_ms; /* The end of that wait. */
     bool is_hooked;
     bool is_cancelled;
     bool is_read;        /* Has no effect, so it is always safe to retry. */
@@ -272,6 +281,23 @@ struct client_server {
     bool is_listed;              /* New calls may go to it. */
     bool is_unreached;           /* The last call did not reach it. */
     char target[NET_URL_BYTES];
+    /* Only with standbys: */
+    bool is_serving;             /* It has served the last call or probe. */
+    struct novakms *prober;      /* The client, during a probe; otherwise NULL. */
+    uint32_t failed_probe_count; /* Consecutive. */
+    uint64_t probed_at_ms;       /* The end of the last probe, or 0. */
+    uint64_t pinged_at_ms;       /* The latest ping that was seen unanswered. */
+    uint64_t stalled_ms;         /* How long the client has not run since that ping. */
+};
+
+struct client_standby {
+    bool is_enabled;
+    void (*standby_cb)(const char *target);
+    void (*silent_cb)(const char *target);
+    uint32_t switch_count; /* How often a silent node was left. */
+    uint64_t watch_at_ms;  /* When watch_timer is due. 0: it is stopped. */
+    uv_timer_t watch_timer;
+    uv_timer_t upkeep_timer;
 };
 
 struct novakms {
@@ -311,6 +337,8 @@ struct novakms {
     size_t unusable_count;      /* Members without a usable URL. */
     struct status unusable_why; /* Why one of the other members cannot be called. */
     size_t preferred_idx;       /* The server that answered last. */
+    struct client_standby standby;
+    bool is_persistent; /* See client_set_persistent. */
     /* References that keep io open: channels, a read of the member list, and the client itself
      * until it is closed. */
     size_t hold_count;
@@ -399,8 +427,12 @@ void client_servers_close(struct novakms *client);
  * connecting are replaced only if there are no others. Does nothing once every member has had its
  * turn during the call. */
 void client_servers_renew(struct client_call *call);
-/* Returns the first server from from_idx on, wrapping around, that is not in skip_mask;
- * NOVAKMS_SERVER_COUNT_MAX if there is none. */
+/* Does the same once, for no particular call. Keeps the servers in used_mask. */
+void client_servers_rotate(struct novakms *client, uint32_t used_mask);
+/* Returns true if the server is listed, connected and serving. Always false without standbys. */
+bool client_server_is_proven(const struct client_server *server);
+/* Returns the first server from from_idx on, wrapping around, that is not in skip_mask; proven servers come
+ * first. Returns NOVAKMS_SERVER_COUNT_MAX if there is none. */
 size_t client_servers_pick(const struct novakms *client, size_t from_idx, uint32_t skip_mask);
 /* Returns the first connected server in mask, or NOVAKMS_SERVER_COUNT_MAX. */
 size_t client_servers_pick_connected(const struct novakms *client, uint32_t mask);
@@ -408,3 +440,8 @@ size_t client_servers_pick_connected(const struct novakms *client, uint32_t mask
 uint32_t client_servers_count(const struct novakms *client, uint32_t skip_mask);
 /* Sets *why to the reason that the registry yields no server. Returns UNAVAILABLE. */
 RC client_servers_explain(const struct novakms *client, struct status *why);
+
+/* ---- Its standbys (standby.c) ---- */
+
+/* Call before each attempt. Watches for silent nodes until no call is in progress. */
+void client_standby_watch(struct novakms *client);

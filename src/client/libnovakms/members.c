@@ -116,6 +116,10 @@ static uint64_t age_ms(const struct client_members *m) {
     return age_ms > 0 ? (uint64_t)age_ms : 0;
 }
 
+static bool is_overdue(const struct client_members *m) {
+    return m->is_reading && clock_mono_ms() - m->read_at_ms >= CLIENT_LIST_GRACE_MS;
+}
+
 static struct client_list_state state_of(const struct client_members *m) {
     return (struct client_list_state){
         .has_list = m->has_list,
@@ -124,6 +128,8 @@ static struct client_list_state state_of(const struct client_members *m) {
         .has_failed = m->has_failed,
         .since_failure_ms = m->has_failed ? clock_mono_ms() - m->failed_at_ms : 0,
         .is_outdated = m->is_outdated,
+        .never_waits = m->never_waits || m->was_slow || is_overdue(m),
+        .is_resting = uv_now(m->loop) < m->rest_until_ms,
     };
 }
 
@@ -139,13 +145,16 @@ bool client_members_are_usable(const struct client_members *m) {
 
 RC client_members_explain(const struct client_members *m, struct status *why) {
     status_set(why, STATUS_UNAVAILABLE, "the registry cannot be read: %s",
-               m->has_failed ? m->failure.text : "its newest state is too old");
+               m->has_failed ? m->failure.text
+                             : (m->is_reading ? "the chain's RPC server has not responded yet"
+                                              : "its newest state is too old"));
     return ERR(UNAVAILABLE);
 }
 
 /* ---- Reading ---- */
 
 static void take_result(struct client_members *m) {
+    m->was_slow = is_overdue(m);
     m->is_reading = false;
     m->is_outdated = false;
     m->has_failed = m->result.err != E_OK;
@@ -158,6 +167,9 @@ static void take_result(struct client_members *m) {
         m->next = m->latest;
         m->latest = read;
         m->has_list = true;
+        /* Otherwise a halted or slow chain would be read without a pause. */
+        const bool is_due = m->never_waits && age_ms(m) > CLIENT_LIST_REFRESH_MS;
+        m->rest_until_ms = is_due ? clock_mono_ms() + CLIENT_LIST_REFRESH_MS / 2 : 0;
     }
     m->read_cb(m->ctx);
 }
@@ -187,6 +199,7 @@ void client_members_read(struct client_members *m) {
         return;
     }
     m->is_reading = true;
+    m->read_at_ms = clock_mono_ms();
     if (!m->is_chain) {
         work(&m->work);
         take_result(m);

@@ -37,6 +37,7 @@ struct client_member_seen {
 struct client_members {
     struct registry *source; /* NULL: none. Owned by the pool's thread while is_reading. */
     bool is_chain;
+    bool never_waits; /* The owner's choice; see client_list_state. */
     uint64_t ttl_ms;
     uv_loop_t *loop;
     void (*read_cb)(void *ctx);
@@ -48,6 +49,9 @@ struct client_members {
     bool has_failed;
     uint64_t failed_at_ms;
     struct status failure;
+    uint64_t read_at_ms; /* The start of the latest read. */
+    bool was_slow;       /* The last complete read took over CLIENT_LIST_GRACE_MS. */
+    uint64_t rest_until_ms;
 
     struct client_member_seen seen[NOVAKMS_SERVER_COUNT_MAX]; /* Only for a registry file. */
     size_t seen_idx;                                          /* The next to be replaced. */

@@ -11,6 +11,8 @@
 /* Bounds the memory for unknown fields. */
 #define RESPONSE_BYTES_MAX 1024u
 #define SAID_BYTES 160
+/* A node responds only when it has read a new caller's registration from the chain. */
+#define PROOF_TIMEOUT_MS 8000u
 
 const char client_pin_method[] = "novakms.v1.KeyService/ProveSigner";
 
@@ -24,6 +26,7 @@ RC client_pin_ask(const struct client_pin *pin, struct rpc_screen_request *next)
     ASSERT(protobuf_c_message_get_packed_size(&request.base) <= next->packed.bytes);
     next->packed.len = protobuf_c_message_pack(&request.base, next->packed.ptr);
     next->method = client_pin_method;
+    next->timeout_ms = PROOF_TIMEOUT_MS;
     return ERR(AGAIN);
 }
 
@@ -51,7 +54,8 @@ static RC explain_refusal(const struct status *said, struct status *why) {
     }
     /* A server that has proved nothing must not make the application think that a key is missing. */
     status_set(why, said->code == STATUS_PERMISSION_DENIED ? said->code : STATUS_UNAVAILABLE,
-               "it has not proved the application file's signer, and says: %s",
+               "it %s the application file's signer, and says: %s",
+               said->code == STATUS_UNAVAILABLE ? "cannot yet prove" : "has not proved",
                text_escape(span_str(said->text), text, sizeof(text)));
     why->reason = said->reason;
     return ERR(DENIED);

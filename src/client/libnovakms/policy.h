@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client's retry policy: which failures are retried, where and with what timeout, which one a failed call
- * reports, and when the member list is refreshed. Pure functions; thread-safe. */
+ * reports, when a silent node is left, and when the member list is refreshed. Pure functions; thread-safe. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"
-#include "rpc/channel.h"
+#include "rpc/channel_watch.h"
 
 /* ---- Attempts ---- */
 
@@ -72,12 +72,38 @@ uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count);
  * at first, and longer once it has done so `count` times. The first server to connect gets the call. */
 uint32_t client_policy_head_start_ms(uint32_t first_ms, uint32_t count);
 
+/* Returns true if a call that has failed on every server may succeed in a later round, judging by the failure that
+ * it would report. */
+bool client_policy_is_outage(enum client_rank rank, enum status_reason reason);
+/* Returns the pause before another round, after `count` earlier pauses. */
+uint32_t client_policy_pause_ms(uint32_t count);
+
+/* ---- A silent node ---- */
+
+/* A node is pinged when sent calls have had no input for this long, plus a round trip. */
+#define CLIENT_SILENCE_PING_MS 150u
+
+struct client_silence_plan {
+    bool pings_standby;
+    bool moves_calls; /* Those that are unsent or safe to retry, and all later ones. */
+    bool ends_writes; /* The other sent calls, with an unknown outcome. */
+};
+
+/* Decides about a node whose ping is unanswered. Silence counts against it only if the standby has responded
+ * meanwhile, because the fault may be the client's or its network's. stalled_ms is how long the client itself has
+ * not run since the ping. */
+struct client_silence_plan client_policy_silence(const struct rpc_liveness *silent,
+                                                 const struct rpc_liveness *standby,
+                                                 uint64_t stalled_ms, uint64_t now_ms);
+
 /* ---- The member list ---- */
 
 /* While calls are made, the list is refreshed in the background at this age. */
 #define CLIENT_LIST_REFRESH_MS 10000u
-/* Above this age a call waits for a new list, if the registry is readable. */
+/* A list gets this old while a client is idle. The next call then waits for a new list, but only for
+ * CLIENT_LIST_GRACE_MS, and not if reads are known to fail or to take longer. */
 #define CLIENT_LIST_WAIT_MS 30000u
+#define CLIENT_LIST_GRACE_MS 3000u
 /* For this long after a failed read, calls do not wait for another. */
 #define CLIENT_LIST_PAUSE_MS 1000u
 
@@ -88,6 +114,8 @@ struct client_list_state {
     bool has_failed; /* The last read failed. */
     uint64_t since_failure_ms;
     bool is_outdated; /* A server's wallet was missing from the list. */
+    bool never_waits; /* While the list is usable. */
+    bool is_resting;  /* The list has just been read, and was already due for a refresh. */
 };
 
 enum client_list_plan {

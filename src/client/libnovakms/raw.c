@@ -129,6 +129,10 @@ void client_skip_server(struct novakms *client) {
     client->preferred_idx = (client->preferred_idx + 1) % NOVAKMS_SERVER_COUNT_MAX;
 }
 
+void client_set_persistent(struct novakms *client, bool is_persistent) {
+    client->is_persistent = is_persistent;
+}
+
 void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why)) {
     client->identity.odyn_failed_cb = failed_cb;
 }

@@ -53,6 +53,16 @@ uint32_t client_server_count(const struct novakms *client);
 /* Makes the next call begin with the server after the one that responded last. */
 void client_skip_server(struct novakms *client);
 
+/* For a client with an identity whose loop always runs, and which makes a call at least every 15 s. It then keeps
+ * standby connections and leaves a silent node (standby.c), and no call waits while the member list is usable.
+ * standby_cb borrows the address of each server that has passed a probe as a new standby, and silent_cb that of
+ * each node that was left. */
+void client_set_resident(struct novakms *client, void (*standby_cb)(const char *target),
+                         void (*silent_cb)(const char *target));
+/* Sets whether later calls outlast an outage of all nodes. If it is safe, they are then retried until shortly before
+ * their deadline, but at most for the client's timeout. */
+void client_set_persistent(struct novakms *client, bool is_persistent);
+
 /* For a client of novakms_open_odyn: failed_cb borrows the message of each later call to Odyn that fails. */
 void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why));
 

@@ -46,7 +46,6 @@ static RC start(struct novakms *client, struct client_server *server, const char
     TRY(rpc_channel_init(&server->channel, &cfg, why));
     (void)snprintf(server->target, sizeof(server->target), "%s", target);
     server->is_listed = true;
-    server->is_unreached = false;
     client->hold_count++;
     return OK;
 }
@@ -54,8 +53,7 @@ static RC start(struct novakms *client, struct client_server *server, const char
 static void stop(struct novakms *client, struct client_server *server) {
     struct rpc_channel *channel = server->channel; /* Its closures still look at server->channel. */
     rpc_channel_close(&channel, client, client->release_cb);
-    server->channel = NULL;
-    server->is_listed = false;
+    *server = (struct client_server){ 0 };
 }
 
 void client_servers_close(struct novakms *client) {
@@ -228,13 +226,10 @@ static size_t stop_unreached(struct novakms *client, uint32_t keep_mask, size_t 
     return count;
 }
 
-void client_servers_renew(struct client_call *call) {
-    struct novakms *client = call->client;
-    if (!client->finds_servers || !client->members.has_list ||
-        call->rotated_count >= client->members.latest->count) {
+void client_servers_rotate(struct novakms *client, uint32_t used_mask) {
+    if (!client->finds_servers || !client->members.has_list) {
         return;
     }
-    const uint32_t used_mask = 1u << call->server_idx;
     uint32_t slow_mask = 0;
     for (const struct client_call *other = client->calls; other != NULL; other = other->next) {
         slow_mask |= other->slow_mask;
@@ -247,20 +242,36 @@ void client_servers_renew(struct client_call *call) {
     fill_slots(client, &waiting);
 }
 
+void client_servers_renew(struct client_call *call) {
+    const struct client_members *members = &call->client->members;
+    if (members->has_list && call->rotated_count < members->latest->count) {
+        client_servers_rotate(call->client, 1u << call->server_idx);
+    }
+}
+
 /* ---- Choosing ---- */
+
+bool client_server_is_proven(const struct client_server *server) {
+    return server->is_serving && server->is_listed && rpc_channel_is_connected(server->channel);
+}
 
 static bool is_choice(const struct novakms *client, size_t idx, uint32_t skip_mask) {
     return client->servers[idx].is_listed && (skip_mask >> idx & 1u) == 0;
 }
 
 size_t client_servers_pick(const struct novakms *client, size_t from_idx, uint32_t skip_mask) {
+    size_t first_idx = NOVAKMS_SERVER_COUNT_MAX;
     for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
         size_t idx = (from_idx + i) % NOVAKMS_SERVER_COUNT_MAX;
-        if (is_choice(client, idx, skip_mask)) {
+        if (!is_choice(client, idx, skip_mask)) {
+            continue;
+        }
+        if (!client->standby.is_enabled || client_server_is_proven(&client->servers[idx])) {
             return idx;
         }
+        first_idx = first_idx == NOVAKMS_SERVER_COUNT_MAX ? idx : first_idx;
     }
-    return NOVAKMS_SERVER_COUNT_MAX;
+    return first_idx;
 }
 
 size_t client_servers_pick_connected(const struct novakms *client, uint32_t mask) {

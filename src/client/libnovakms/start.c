@@ -68,7 +68,14 @@ static struct client_call *add_call(struct novakms *client, const struct client_
     call->result_cb = result_cb;
     timeout_ms = timeout_ms == 0 ? client->timeout_ms : timeout_ms;
     timeout_ms = timeout_ms > NOVAKMS_TIMEOUT_MAX_MS ? NOVAKMS_TIMEOUT_MAX_MS : timeout_ms;
-    call->deadline_at_ms = clock_mono_ms() + timeout_ms;
+    const uint64_t now_ms = clock_mono_ms();
+    call->deadline_at_ms = now_ms + timeout_ms;
+    if (client->is_persistent) {
+        /* The caller must learn before its own deadline that nothing was executed. */
+        const uint32_t retry_ms = timeout_ms - timeout_ms / 10;
+        call->retry_until_ms =
+            now_ms + (retry_ms < client->timeout_ms ? retry_ms : client->timeout_ms);
+    }
     DL_APPEND(client->calls, call);
     return call;
 }

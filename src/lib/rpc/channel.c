@@ -16,6 +16,8 @@
 #define CLOSE_STALL_MS 1000u
 #define QUIET_MIN_MS 2000u
 #define TIMER_LATE_MS 20u
+/* A healthy server may need this long to accept a connection. */
+#define CONNECT_USUAL_MS 250u
 /* The retry_after_ms of a call that found the queue full. */
 #define QUEUE_RETRY_MS 100u
 
@@ -68,6 +70,15 @@ static void give_up(struct rpc_channel *c, struct channel_call *call, struct rpc
     channel_end_call(c, call, outcome);
 }
 
+/* Returns what can be said about a server for which an unsent call has waited in vain. */
+static const char *diagnose(const struct rpc_channel *c, const struct channel_call *call) {
+    if (c->current != NULL && c->current->screen_by_ms != 0) {
+        return ": it is up, and may still be checking this caller on chain";
+    }
+    return call->wait_ms < CONNECT_USUAL_MS ? ", which was all the time that the call had left"
+                                            : ": it is down, or a firewall blocks it";
+}
+
 static void expire(struct rpc_channel *c, struct channel_call *call) {
     struct rpc_outcome outcome = { 0 };
     bool waits = call->wire_id == 0;
@@ -77,8 +88,7 @@ static void expire(struct rpc_channel *c, struct channel_call *call) {
     } else {
         status_set(&outcome.status, STATUS_DEADLINE_EXCEEDED, "%s %s within %u ms%s",
                    waits ? "no connection to" : "no answer from", c->target_text,
-                   waits ? call->wait_ms : call->timeout_ms,
-                   waits ? ": it is down, or a firewall blocks it" : "");
+                   waits ? call->wait_ms : call->timeout_ms, waits ? diagnose(c, call) : "");
     }
     give_up(c, call, &outcome);
 }
@@ -425,6 +435,22 @@ void rpc_channel_cancel(struct rpc_channel *c, uint64_t call_id) {
     status_set(&outcome.status, STATUS_CANCELLED, "the call was cancelled");
     give_up(c, call, &outcome);
     flush(c);
+}
+
+void rpc_channel_abandon(struct rpc_channel *c, uint64_t call_id, bool even_if_sent) {
+    struct channel_call *call = find(c, call_id);
+    if (call == NULL) {
+        return;
+    }
+    const struct channel_link *link = link_of(c, call);
+    /* Unread input may be the response. */
+    if (link == NULL ||
+        (even_if_sent && link == channel_link_find_silent(c) && !net_conn_has_unread(link->conn))) {
+        struct rpc_outcome outcome = { 0 };
+        status_set(&outcome.status, STATUS_UNAVAILABLE, "%s has stopped responding",
+                   c->target_text);
+        give_up(c, call, &outcome);
+    }
 }
 
 void rpc_channel_set_tls(struct rpc_channel *c, struct tls_config *tls) {

@@ -55,6 +55,7 @@ struct rpc_screening {
 struct rpc_screen_request {
     const char *method; /* Its name on the wire. Static. */
     struct writer packed;
+    uint32_t timeout_ms; /* Applies if it is above handshake_timeout_ms. */
 };
 
 /* Screening lets the channel's owner question a server before any call is sent to it. Until the server

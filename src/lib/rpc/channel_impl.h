@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "rpc/channel.h"
+#include "rpc/channel_watch.h"
 #include "wire/method.h"
 
 /* Limit for the bytes of unanswered requests on one connection. It is at least one frame below the
@@ -30,6 +31,7 @@ struct channel_call {
     struct channel_call *next;
     uint64_t id;
     uint64_t wire_id; /* 0: not sent. */
+    uint64_t sent_at_ms;
     uint64_t deadline_at_ms;
     uint32_t timeout_ms;
     uint32_t wait_ms; /* The part of timeout_ms allowed before sending. */
@@ -57,6 +59,10 @@ struct channel_link {
     uint64_t heard_at_ms;
     uint64_t pinged_at_ms;  /* Time of the outstanding keepalive ping, or 0. */
     uint64_t doubted_at_ms; /* Time of the liveness ping that new calls wait for, or 0. */
+    uint64_t timed_at_ms;   /* Likewise, but kept until that very ping is acknowledged. */
+    uint64_t
+        ping_debt_at_ms;    /* When the pings so far would have been sent at the permitted rate. */
+    uint64_t busy_at_ms;    /* When in_flight_count last rose from 0. */
     uint64_t checked_at_ms; /* Last check of the server's wallet. */
     uint64_t ends_at_ms;    /* Expiry of the server's binding. */
     uint64_t screen_by_ms;  /* Deadline of the outstanding screening request, or 0. */
@@ -112,6 +118,7 @@ struct rpc_channel {
     size_t link_count;
     uint32_t failure_count; /* Consecutive connections without a response. */
     uint64_t connect_at_ms; /* Earliest next connection attempt. */
+    uint64_t round_trip_ms; /* As in rpc_liveness. 0: not measured yet. */
     bool has_connected;
     uint32_t quiet_ms; /* The latest pause for cfg.quiet_max_ms, or 0. */
     uint64_t quiet_until_ms;
@@ -163,6 +170,8 @@ void channel_link_drain(struct channel_link *link);
 /* Drains the link if its liveness ping is overdue. Returns the time of the next check, or 0 if none
  * is needed. */
 uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms);
+/* Returns the oldest link whose liveness ping is unanswered, or NULL. */
+const struct channel_link *channel_link_find_silent(const struct rpc_channel *c);
 /* Closes the link if a screening response is overdue. Returns like channel_link_end_doubt. */
 uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms);
 /* Sends a keepalive ping, or closes the link if the ping is overdue. Returns the time of the next

@@ -17,6 +17,8 @@
 #define SILENT_MS 1100u
 /* Timeout for that ping. */
 #define DOUBT_MS 1000u
+/* So many pings may be ahead of that rate, which still stays below the limit. */
+#define PING_BURST_COUNT 3ull
 
 static void describe_failure(struct rpc_outcome *out, const struct rpc_channel *c, const char *what,
                              const char *why) {
@@ -68,6 +70,8 @@ bool channel_link_send(struct channel_link *link, struct channel_call *call,
     }
     net_conn_commit(link->conn, w.len + call->packed_len);
     link->sequence++;
+    link->busy_at_ms = link->in_flight_count == 0 ? now_ms : link->busy_at_ms;
+    call->sent_at_ms = now_ms;
     link->in_flight_count++;
     link->window_used_bytes += call->packed_len;
     link->slots[slot] = call;
@@ -142,6 +146,9 @@ static void doubt(struct channel_link *link, uint64_t now_ms) {
         frame_set_ping(&header, now_ms, false);
         write_frame(link, &header);
         link->doubted_at_ms = now_ms;
+        link->timed_at_ms = now_ms;
+        link->ping_debt_at_ms =
+            (link->ping_debt_at_ms > now_ms ? link->ping_debt_at_ms : now_ms) + SILENT_MS;
         channel_arm(link->channel, now_ms + DOUBT_MS);
     }
 }
@@ -178,6 +185,49 @@ uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms) {
     return 0;
 }
 
+void rpc_channel_ping(struct rpc_channel *c) {
+    const uint64_t now_ms = uv_now(c->timer.loop);
+    if (c->current != NULL && c->current->is_open && !net_conn_is_closing(c->current->conn) &&
+        c->current->ping_debt_at_ms <= now_ms + PING_BURST_COUNT * SILENT_MS) {
+        doubt(c->current, now_ms);
+    }
+}
+
+const struct channel_link *channel_link_find_silent(const struct rpc_channel *c) {
+    const struct channel_link *link = c->links;
+    while (link != NULL && (link->doubted_at_ms == 0 || net_conn_is_closing(link->conn))) {
+        link = link->next;
+    }
+    return link;
+}
+
+struct rpc_liveness rpc_channel_liveness(const struct rpc_channel *c) {
+    struct rpc_liveness out = { .round_trip_ms = c->round_trip_ms };
+    const struct channel_link *link = c->current;
+    if (link != NULL) {
+        const uint64_t since_ms =
+            link->heard_at_ms > link->busy_at_ms ? link->heard_at_ms : link->busy_at_ms;
+        out.heard_at_ms = link->heard_at_ms;
+        out.awaited_at_ms = link->in_flight_count > 0 ? since_ms : 0;
+    }
+    link = channel_link_find_silent(c);
+    if (link != NULL) {
+        out.pinged_at_ms = link->doubted_at_ms;
+        out.sent_bytes = link->window_used_bytes;
+        out.has_answered = link->has_answered;
+    }
+    return out;
+}
+
+/* A call's time includes the server's work, so it can only lower the estimate. */
+static void measure(const struct channel_link *link, uint64_t sent_at_ms, bool is_ping) {
+    struct rpc_channel *c = link->channel;
+    const uint64_t took_ms = link->heard_at_ms > sent_at_ms ? link->heard_at_ms - sent_at_ms : 1;
+    if (is_ping || c->round_trip_ms == 0 || took_ms < c->round_trip_ms) {
+        c->round_trip_ms = took_ms;
+    }
+}
+
 /* ---- Screening ---- */
 
 static void open_for_calls(struct channel_link *link) {
@@ -195,19 +245,23 @@ static void fail_screening(struct channel_link *link, const struct rpc_outcome *
     net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
 }
 
-static RC send_screening(struct channel_link *link, const char *method, struct span request) {
+static RC send_screening(struct channel_link *link, const struct rpc_screen_request *next) {
     struct rpc_channel *c = link->channel;
+    const struct span request = writer_span(&next->packed);
+    const uint32_t timeout_ms = next->timeout_ms > c->cfg.handshake_timeout_ms
+                                    ? next->timeout_ms
+                                    : c->cfg.handshake_timeout_ms;
     uint8_t bytes[FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + RPC_SCREEN_REQUEST_BYTES_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
     novakms_v1_FrameHeader header;
     link->sequence++;
-    frame_set_request(&header, link->sequence << 8, span_str(method), c->cfg.handshake_timeout_ms);
+    frame_set_request(&header, link->sequence << 8, span_str(next->method), timeout_ms);
     TRY(frame_write(&w, &header, request, FRAME_BYTES_MAX_UNAUTHENTICATED));
     net_conn_write(link->conn, writer_span(&w));
     memcpy(link->screen_request, request.ptr, request.len);
     link->screen_request_len = request.len;
-    link->screen_method = method;
-    link->screen_by_ms = clock_mono_ms() + c->cfg.handshake_timeout_ms;
+    link->screen_method = next->method;
+    link->screen_by_ms = clock_mono_ms() + timeout_ms;
     channel_arm(c, link->screen_by_ms);
     return OK;
 }
@@ -227,10 +281,11 @@ static void screen(struct channel_link *link, const struct rpc_screening *got) {
         open_for_calls(link);
         return;
     }
-    rc = rc.err == E_AGAIN ? send_screening(link, next.method, writer_span(&next.packed)) : rc;
+    rc = rc.err == E_AGAIN ? send_screening(link, &next) : rc;
     if (rc.err != E_OK) {
         status_complete(&refusal.status, rc);
-        status_lead(&refusal.status, "the server at %s is refused: ", link->channel->target_text);
+        status_lead(&refusal.status, "the server at %s is %s: ", link->channel->target_text,
+                    refusal.status.reason == REASON_NOT_READY ? "not ready" : "refused");
         fail_screening(link, &refusal);
     }
 }
@@ -269,6 +324,7 @@ static void on_response(struct channel_link *link, const struct frame *frame) {
     if (call == NULL) {
         return; /* The call ended before its response arrived. */
     }
+    measure(link, call->sent_at_ms, false);
     channel_link_forget(link, call, false);
     if (response->status == STATUS_OK) {
         channel_answer(c, call, frame->payload);
@@ -333,6 +389,9 @@ static const char *on_frame(struct channel_link *link, const struct frame *frame
         if (!frame->header.kind.ping.ack) {
             frame_set_ping(&header, frame->header.kind.ping.token, true);
             write_frame(link, &header);
+        } else if (link->timed_at_ms != 0 && frame->header.kind.ping.token == link->timed_at_ms) {
+            measure(link, link->timed_at_ms, true);
+            link->timed_at_ms = 0;
         }
         return NULL;
     case novakms_v1_FrameHeader_goaway_tag:

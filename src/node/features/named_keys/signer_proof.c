@@ -12,10 +12,11 @@ static RC sign_tls_key(const struct method_call *m, uint32_t generation, struct 
         dispatch_runner_worker(m->env->workers[m->worker_idx].kms);
     const struct tls *tls = rpc_call_tls(m->rpc);
     const struct named_key *signer = NULL;
+    const struct kdf_app *first = NULL;
     ENSURE(tls != NULL, INVALID);
-    if (!keys_apps_has_generation(worker->keys, 0)) {
-        return FAIL(why, UNAVAILABLE,
-                    "this node has no master secret: it is starting, or awaits a recovery");
+    if (keys_apps_derive(worker->keys, 0, 0, &first).err == E_UNAVAILABLE) {
+        return FAIL_FOR(why, UNAVAILABLE, NOT_READY,
+                        "this node has no master secret: it is starting, or awaits a recovery");
     }
     if (!keys_apps_has_generation(worker->keys, generation)) {
         return FAIL(why, UNAVAILABLE,

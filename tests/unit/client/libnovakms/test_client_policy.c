@@ -194,46 +194,64 @@ static struct list_row {
     bool is_usable;
 } list_rows[] = {
     { "none", { .has_list = false, .ttl_ms = TTL_MS }, CLIENT_LIST_WAIT, false },
-    { "new", { true, 0, TTL_MS, false, 0, false }, CLIENT_LIST_USE, true },
-    { "refresh", { true, CLIENT_LIST_REFRESH_MS, TTL_MS, false, 0, false }, CLIENT_LIST_USE, true },
+    { "new", { true, 0, TTL_MS, false, 0, false, false, false }, CLIENT_LIST_USE, true },
+    { "refresh",
+      { true, CLIENT_LIST_REFRESH_MS, TTL_MS, false, 0, false, false, false },
+      CLIENT_LIST_USE,
+      true },
     { "refresh_1",
-      { true, CLIENT_LIST_REFRESH_MS + 1, TTL_MS, false, 0, false },
+      { true, CLIENT_LIST_REFRESH_MS + 1, TTL_MS, false, 0, false, false, false },
       CLIENT_LIST_USE_AND_READ,
       true },
     { "wait",
-      { true, CLIENT_LIST_WAIT_MS, TTL_MS, false, 0, false },
+      { true, CLIENT_LIST_WAIT_MS, TTL_MS, false, 0, false, false, false },
       CLIENT_LIST_USE_AND_READ,
       true },
     { "wait_1",
-      { true, CLIENT_LIST_WAIT_MS + 1, TTL_MS, false, 0, false },
+      { true, CLIENT_LIST_WAIT_MS + 1, TTL_MS, false, 0, false, false, false },
       CLIENT_LIST_WAIT,
       true },
-    { "ttl", { true, TTL_MS, TTL_MS, false, 0, false }, CLIENT_LIST_WAIT, true },
-    { "ttl_1", { true, TTL_MS + 1, TTL_MS, false, 0, false }, CLIENT_LIST_WAIT, false },
-    { "short_ttl", { true, 2001, 2000, false, 0, false }, CLIENT_LIST_WAIT, false },
-    { "outdated", { true, 0, TTL_MS, false, 0, true }, CLIENT_LIST_USE_AND_READ, true },
+    { "ttl", { true, TTL_MS, TTL_MS, false, 0, false, false, false }, CLIENT_LIST_WAIT, true },
+    { "ttl_1",
+      { true, TTL_MS + 1, TTL_MS, false, 0, false, false, false },
+      CLIENT_LIST_WAIT,
+      false },
+    { "short_ttl", { true, 2001, 2000, false, 0, false, false, false }, CLIENT_LIST_WAIT, false },
+    { "never_waits",
+      { true, TTL_MS, TTL_MS, .never_waits = true },
+      CLIENT_LIST_USE_AND_READ,
+      true },
+    { "resting", { true, TTL_MS, TTL_MS, .is_resting = true }, CLIENT_LIST_USE, true },
+    { "nothing_prolongs",
+      { true, TTL_MS + 1, TTL_MS, .never_waits = true, .is_resting = true },
+      CLIENT_LIST_WAIT,
+      false },
+    { "outdated",
+      { true, 0, TTL_MS, false, 0, true, false, false },
+      CLIENT_LIST_USE_AND_READ,
+      true },
     { "failed",
-      { true, CLIENT_LIST_REFRESH_MS + 1, TTL_MS, true, 0, false },
+      { true, CLIENT_LIST_REFRESH_MS + 1, TTL_MS, true, 0, false, false, false },
       CLIENT_LIST_USE,
       true },
     { "failed_old",
-      { true, TTL_MS, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false },
+      { true, TTL_MS, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false, false, false },
       CLIENT_LIST_USE,
       true },
     { "failed_pause",
-      { true, TTL_MS, TTL_MS, true, CLIENT_LIST_PAUSE_MS, false },
-      CLIENT_LIST_WAIT,
+      { true, TTL_MS, TTL_MS, true, CLIENT_LIST_PAUSE_MS, false, false, false },
+      CLIENT_LIST_USE_AND_READ,
       true },
     { "failed_ttl_1",
-      { true, TTL_MS + 1, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false },
+      { true, TTL_MS + 1, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false, false, false },
       CLIENT_LIST_FAIL,
       false },
     { "failed_none",
-      { false, 0, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false },
+      { false, 0, TTL_MS, true, CLIENT_LIST_PAUSE_MS - 1, false, false, false },
       CLIENT_LIST_FAIL,
       false },
     { "failed_none_pause",
-      { false, 0, TTL_MS, true, CLIENT_LIST_PAUSE_MS, false },
+      { false, 0, TTL_MS, true, CLIENT_LIST_PAUSE_MS, false, false, false },
       CLIENT_LIST_WAIT,
       false },
 };
@@ -244,15 +262,61 @@ static void test_list(void **state) {
     assert_int_equal(client_list_is_usable(&row->state), row->is_usable);
 }
 
+/* ---- A silent node ---- */
+
+/* Times count from the unanswered ping. */
+static struct silence_row {
+    const char *name;
+    uint64_t now_ms;
+    uint64_t standby_heard_ms;
+    struct client_silence_plan want;
+    uint64_t trip_ms;
+    uint64_t standby_trip_ms;
+    uint64_t stalled_ms;
+    size_t sent_bytes;
+    bool is_new;
+} silence_rows[] = {
+    { "too_early", 124, 0, .want = { 0 } },
+    { "asks_the_standby", 125, 0, .want = { .pings_standby = true } },
+    { "before_moving", 249, 125, .want = { 0 } },
+    { "moves", 250, 125, .want = { .moves_calls = true } },
+    { "before_ending", 599, 300, .want = { .moves_calls = true } },
+    { "ends", 600, 300, .want = { .moves_calls = true, .ends_writes = true } },
+    { "both_silent", 9000, 124, .want = { .pings_standby = true } },
+    { "standby_fell_silent", 9000, 299, .want = { .pings_standby = true, .moves_calls = true } },
+    { "distant_node", 549, 549, .trip_ms = 150 },
+    { "slow_standby", 2000, 2000, .standby_trip_ms = 1000 },
+    { "client_stalled", 2100, 2100, .stalled_ms = 2000 },
+    { "large_upload", 8000, 8000, .sent_bytes = 1000000 },
+    { "caller_not_admitted", 9000, 9000, .want = { .moves_calls = true }, .is_new = true },
+};
+
+static void test_silence(void **state) {
+    const struct silence_row *row = *state;
+    const struct rpc_liveness silent = { .pinged_at_ms = 1,
+                                         .round_trip_ms = row->trip_ms,
+                                         .sent_bytes = row->sent_bytes,
+                                         .has_answered = !row->is_new };
+    const struct rpc_liveness standby = { .heard_at_ms = 1 + row->standby_heard_ms,
+                                          .round_trip_ms = row->standby_trip_ms };
+    const struct client_silence_plan plan =
+        client_policy_silence(&silent, &standby, row->stalled_ms, 1 + row->now_ms);
+    assert_int_equal(plan.pings_standby, row->want.pings_standby);
+    assert_int_equal(plan.moves_calls, row->want.moves_calls);
+    assert_int_equal(plan.ends_writes, row->want.ends_writes);
+}
+
 int main(void) {
-    struct CMUnitTest tests[4 + TEST_ROWS(next_rows) + TEST_ROWS(list_rows)] = {
-        cmocka_unit_test(test_writes_are_safe),
-        cmocka_unit_test(test_try_ms),
-        cmocka_unit_test(test_ranks_of_all_pairs),
-        cmocka_unit_test(test_head_start),
-    };
+    struct CMUnitTest
+        tests[4 + TEST_ROWS(next_rows) + TEST_ROWS(list_rows) + TEST_ROWS(silence_rows)] = {
+            cmocka_unit_test(test_writes_are_safe),
+            cmocka_unit_test(test_try_ms),
+            cmocka_unit_test(test_ranks_of_all_pairs),
+            cmocka_unit_test(test_head_start),
+        };
     size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_next, next_rows);
     TEST_ADD_ROWS(tests, count, test_list, list_rows);
+    TEST_ADD_ROWS(tests, count, test_silence, silence_rows);
     return cmocka_run_group_tests_name("client_policy", tests, NULL, NULL);
 }
