@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "libnovakms/connect.h"
+#include "libnovakms/members.h"
 
 /* Interval after a successful probe. Short enough that the member list and the connection stay
  * fresh. */
@@ -100,6 +102,17 @@ static void note_failure(struct agent_upstream *u, const char *text) {
     u->pause_ms = 2 * u->pause_ms < PAUSE_MS_MAX ? 2 * u->pause_ms : PAUSE_MS_MAX;
 }
 
+/* Calls still succeed, so nothing else would show that the chain cannot be read. */
+static void warn_if_stale(const struct client_members *members) {
+    const uint64_t left_s = client_members_stale_left_s(members);
+    if (left_s != 0) {
+        char cause[STATUS_TEXT_BYTES];
+        const char *text = members->has_failed ? members->failure.text : "no recent block was read";
+        LOG(WARN, "agent.registry", "the list of nodes expires in %" PRIu64 " s: %s", left_s,
+            text_escape(span_str(text), cause, sizeof(cause)));
+    }
+}
+
 static void note_success(struct agent_upstream *u, const struct novakms_caller *caller) {
     if (!agent_upstream_is_serving(u)) {
         LOG(INFO, "agent.ready", "app=%" PRIu64 " instance=%" PRIu64, caller->app_id,
@@ -108,6 +121,7 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
         client_set_persistent(u->client, true);
         u->serving_cb(u->ctx);
     }
+    warn_if_stale(client_members(u->client));
     u->pause_ms = PAUSE_MS_MIN;
     probe_in(u, PROBE_MS);
 }

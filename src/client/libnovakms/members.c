@@ -10,6 +10,16 @@
 #include "registry/chain.h"
 #include "registry/file.h"
 
+#define STALE_MS 60000u
+
+/* The age of the head that this thread's read has used, if no server had a fresh head; otherwise 0. */
+static _Thread_local uint64_t old_head_age_ms;
+
+static void note_old_head(uint64_t block, uint64_t age_s) {
+    (void)block;
+    old_head_age_ms = age_s * 1000 + 1;
+}
+
 /* ---- Opening ---- */
 
 static void (*adjust_chain_cb)(struct registry_chain_cfg *cfg);
@@ -54,13 +64,15 @@ static RC open_chain(struct client_members *m, const struct novakms_cfg *cfg, st
                                             .chain_id = cfg->chain_id,
                                             .members_only = true,
                                             .kms_app_id = cfg->kms_app_id,
-                                            .timeout_ms = CLIENT_RPC_TIMEOUT_MS,
-                                            .total_ms = CLIENT_RPC_TOTAL_MS,
                                             .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
                                             .head_reuse_ms = 1, /* Always read the latest head. */
                                             .stop = &m->stop };
     if (chain_cfg.chain_id == 0) {
         chain_cfg.chain_id = NOVAKMS_CHAIN_ID_DEFAULT;
+    }
+    /* A client that is meant to outlast a halt can also start during one. */
+    if (m->ttl_ms > CLIENT_LIST_TTL_DEFAULT_MS) {
+        chain_cfg.accept_old_head_cb = note_old_head;
     }
     if (cfg->kms_app_id == 0) {
         return refuse(why, "rpc_url needs kms_app_id, the app whose instances are KMS nodes");
@@ -143,6 +155,11 @@ bool client_members_are_usable(const struct client_members *m) {
     return client_list_is_usable(&state);
 }
 
+uint64_t client_members_stale_left_s(const struct client_members *m) {
+    const uint64_t old_ms = m->is_chain && m->has_list ? age_ms(m) : 0;
+    return old_ms > STALE_MS && old_ms < m->ttl_ms ? (m->ttl_ms - old_ms) / 1000 : 0;
+}
+
 RC client_members_explain(const struct client_members *m, struct status *why) {
     status_set(why, STATUS_UNAVAILABLE, "the registry cannot be read: %s",
                m->has_failed ? m->failure.text
@@ -167,21 +184,36 @@ static void take_result(struct client_members *m) {
         m->next = m->latest;
         m->latest = read;
         m->has_list = true;
-        /* Otherwise a halted or slow chain would be read without a pause. */
-        const bool is_due = m->never_waits && age_ms(m) > CLIENT_LIST_REFRESH_MS;
-        m->rest_until_ms = is_due ? clock_mono_ms() + CLIENT_LIST_REFRESH_MS / 2 : 0;
     }
+    /* Otherwise a halted or slow chain would be read without a pause. */
+    const bool is_due = m->never_waits && m->has_list && age_ms(m) > CLIENT_LIST_REFRESH_MS;
+    m->rest_until_ms = is_due ? clock_mono_ms() + CLIENT_LIST_REFRESH_MS / 2 : 0;
     m->read_cb(m->ctx);
 }
 
-/* On a thread of the pool. */
+/* Only a first list may come from an old head, and it is as old as that block. Otherwise a host that replays a block
+ * could hide a revocation for ever. */
+static RC read_list(struct client_members *m) {
+    old_head_age_ms = 0;
+    TRY(registry_members(m->source, m->next, &m->why));
+    if (old_head_age_ms != 0 && (m->has_list || old_head_age_ms > m->ttl_ms)) {
+        return FAIL(
+            &m->why, DENIED,
+            "the newest block is %llu s old: the chain has halted, or its RPC server is behind",
+            (unsigned long long)(old_head_age_ms / 1000));
+    }
+    m->next->as_of_mono_ms -= old_head_age_ms;
+    return OK;
+}
+
+/* On a thread of the pool. The loop changes has_list only between reads. */
 static void work(uv_work_t *request) {
     struct client_members *m = request->data;
     uint64_t start_ms = clock_mono_ms();
-    m->result = registry_members(m->source, m->next, &m->why);
+    m->result = read_list(m);
     if (m->is_chain && err_class(m->result.err) == ERR_RETRY && !atomic_load(&m->stop) &&
         clock_mono_ms() - start_ms < CLIENT_READ_AGAIN_MS) {
-        m->result = registry_members(m->source, m->next, &m->why);
+        m->result = read_list(m);
     }
 }
 

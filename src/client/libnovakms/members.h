@@ -18,10 +18,6 @@
 #define CLIENT_LIST_TTL_MAX_MS 86400000u
 /* An unknown server does not trigger a new read of a list this recent. */
 #define CLIENT_LIST_RECENT_MS 1000u
-/* Timeouts for reading the chain. They are below the default call timeout, so that the call can
- * report the cause. */
-#define CLIENT_RPC_TIMEOUT_MS 8000u
-#define CLIENT_RPC_TOTAL_MS 9000u
 #define CLIENT_RPC_ATTEMPT_COUNT 2u
 /* A read that fails within this time is retried once, because servers behind one URL may be at
  * different blocks. */
@@ -85,6 +81,8 @@ bool client_members_are_usable(const struct client_members *m);
 void client_members_read(struct client_members *m);
 /* Aborts the running read. read_cb still runs. */
 void client_members_stop(struct client_members *m);
+/* Returns how long the list remains usable, in seconds, if it is from the chain and over a minute old; otherwise 0. */
+uint64_t client_members_stale_left_s(const struct client_members *m);
 /* Sets *why to the reason that no list is usable. Returns UNAVAILABLE. */
 RC client_members_explain(const struct client_members *m, struct status *why);
 

@@ -115,7 +115,7 @@ struct client_list_state {
     uint64_t since_failure_ms;
     bool is_outdated; /* A server's wallet was missing from the list. */
     bool never_waits; /* While the list is usable. */
-    bool is_resting;  /* The list has just been read, and was already due for a refresh. */
+    bool is_resting;  /* A read has just ended without a fresh list. */
 };
 
 enum client_list_plan {

@@ -121,6 +121,10 @@ void client_set_order(struct novakms *client, const struct client_order *order) 
     client->wrote = order->wrote;
 }
 
+const struct client_members *client_members(const struct novakms *client) {
+    return &client->members;
+}
+
 uint32_t client_server_count(const struct novakms *client) {
     return client_servers_count(client, 0);
 }

@@ -48,6 +48,8 @@ struct client_order {
 struct client_order client_order(const struct novakms *client);
 void client_set_order(struct novakms *client, const struct client_order *order);
 
+/* Returns the client's view of the registry (members.h), borrowed until it is closed. */
+const struct client_members *client_members(const struct novakms *client);
 /* Returns the number of servers that calls may go to. */
 uint32_t client_server_count(const struct novakms *client);
 /* Makes the next call begin with the server after the one that responded last. */

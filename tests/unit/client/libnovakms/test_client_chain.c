@@ -13,6 +13,7 @@
 struct live_chain {
     struct fake_chain *fake;
     bool is_hung;
+    bool is_halted;
     unsigned behind_count; /* So many answers say that the server is behind. */
 };
 
@@ -22,7 +23,7 @@ static enum script_next live_answer(void *ctx, struct script_server *server, con
     struct live_chain *chain = ctx;
     struct head *head = &chain->fake->head;
     uint64_t now_unix_s = clock_unix_ms() / 1000;
-    if (now_unix_s > head->timestamp_unix_s) {
+    if (!chain->is_halted && now_unix_s > head->timestamp_unix_s) {
         head->number++;
         head->timestamp_unix_s = now_unix_s;
         memcpy(head->hash, &head->number, sizeof(head->number));
@@ -548,6 +549,58 @@ static void test_close_while_the_chain_hangs(void **state) {
     close_chain_world(w);
 }
 
+/* An idle client's first call waits briefly. The read outlives it, and delays no other call. */
+static void test_a_hanging_chain_does_not_hold_calls(void **state) {
+    (void)state;
+    struct world *w = open_chain_world();
+    get_works(w);
+    hang_chain();
+    age_list(w, CLIENT_LIST_WAIT_MS + 1);
+    get_works(w);
+    assert_true(w->client->members.is_reading);
+    w->client->members.read_at_ms -= CLIENT_LIST_GRACE_MS;
+    assert_true(start_get(w) > 0);
+    assert_true(w->client->calls->channel_call_id != 0);
+    struct novakms_result *r = wait_ok(w);
+    novakms_free(&r);
+    close_chain_world(w);
+}
+
+/* ---- A halt ---- */
+
+#define HOUR_MS 3600000u
+
+/* The newest block is an hour old. */
+static struct world *open_in_halt(uint32_t ttl_ms) {
+    struct world *w = make_chain_world();
+    char url[64];
+    url_of(&w->servers[0], url);
+    fake_lock(live.fake);
+    live.is_halted = true;
+    live.fake->head.timestamp_unix_s -= HOUR_MS / 1000;
+    fake_unlock(live.fake);
+    (void)add_node(1, FIRST_SEED, url);
+    struct novakms_cfg cfg = chain_cfg();
+    cfg.registry_ttl_ms = ttl_ms;
+    open_with(w, cfg);
+    return w;
+}
+
+static void test_a_halt_counts_against_the_lists_lifetime(void **state) {
+    (void)state;
+    struct world *w = open_in_halt(2 * HOUR_MS);
+    get_works(w);
+    assert_in_range(client_members_stale_left_s(&w->client->members), 1, HOUR_MS / 1000);
+    age_list(w, 2 * HOUR_MS + 1);
+    get_fails(w, NOVAKMS_UNAVAILABLE, "the chain has halted"); /* The same block renews nothing. */
+    close_chain_world(w);
+    for (uint32_t ttl_ms = 0; ttl_ms < HOUR_MS; ttl_ms += HOUR_MS / 2) {
+        w = open_in_halt(ttl_ms);
+        get_fails(w, NOVAKMS_UNAVAILABLE, " s old");
+        close_chain_world(w);
+    }
+}
+
 /* ---- A file ---- */
 
 /* A file that is gone, or half written, says what it said, for as long as a list counts. */
@@ -690,6 +743,8 @@ int main(void) {
         cmocka_unit_test(test_chain_is_behind_once),
         cmocka_unit_test(test_another_chain),
         cmocka_unit_test(test_another_app),
+        cmocka_unit_test(test_a_hanging_chain_does_not_hold_calls),
+        cmocka_unit_test(test_a_halt_counts_against_the_lists_lifetime),
         cmocka_unit_test(test_calls_end_while_the_chain_hangs),
         cmocka_unit_test(test_close_while_the_chain_hangs),
         cmocka_unit_test(test_registry_file_that_is_gone_for_a_while),

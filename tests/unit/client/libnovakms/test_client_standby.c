@@ -37,8 +37,10 @@ static void respond(const struct scripted_request *r) {
         script.held_put = *r;
     }
     if (!script.holds[idx]) {
-        novakms_v1_FrameHeader header;
+        novakms_v1_FrameHeader header = { 0 };
         frame_set_response(&header, r->call_id, &status);
+        header.kind.response.has_details = true;
+        header.kind.response.details.reason = (novakms_v1_ErrorReason)status.reason;
         scripted_send(r->conn, &header, SPAN_EMPTY);
     }
 }
