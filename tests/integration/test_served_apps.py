@@ -8,14 +8,14 @@ import pytest
 
 import harness
 from chain import SAMPLE_APP
-from harness import PERMISSION_DENIED, Node, Wallet
+from harness import PERMISSION_DENIED, Node
 from nova_enclave import TestEnclave
 from nova_runtime import Failure, Http, Instance, Runtime
 
 REFUSAL = "add the app to SERVED_APP_IDS"
 
 
-def as_owner(node: Node, app: Wallet, *words: str) -> subprocess.CompletedProcess[str]:
+def as_owner(node: Node, app: Any, *words: str) -> subprocess.CompletedProcess[str]:
     """A development node's wallet owns the apps."""
     return subprocess.run(
         [harness.program("novakmsctl"), "--server", node.info["rpc"], "--registry", node.registry_path,
@@ -29,7 +29,7 @@ def restart(node: Node, served: str) -> None:
     node.start()
 
 
-def check_served(node: Node, app: Wallet) -> None:
+def check_served(node: Node, app: Any) -> None:
     with node.connect(app) as conn:
         assert conn.call("KeyService/GetSecret", name="A").value == b"kept"
     assert as_owner(node, app, "secret", "set", "B", "new").returncode == 0
@@ -48,7 +48,7 @@ def test_an_unlisted_app_is_refused_and_keeps_its_data(make_node: Any) -> None:
     with node.connect(unlisted) as conn:
         goaway = conn.drain()
     assert goaway.status == PERMISSION_DENIED and REFUSAL in str(goaway)
-    for command in "secret set A lost", "secret delete A", "key create n --type p256", "audit --as owner":
+    for command in "secret set A lost", "secret delete A", "key list", "audit --as owner":
         done = as_owner(node, unlisted, *command.split())
         assert done.returncode == 4 and REFUSAL in done.stderr, done
     status, _, body = node.get(f"/keys/{unlisted.app_id}/k")

@@ -165,7 +165,7 @@ static void assert_has(const char *page, const char *want) {
 
 static void test_healthy(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     const char *page = write_page(&world);
     assert_has(page, "<h1 class=\"good\">In service</h1>");
@@ -186,7 +186,7 @@ static void test_healthy(void **state) {
 
 static void test_out_of_service(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.now.serving = false;
     (void)snprintf(world.now.why.text, sizeof(world.now.why.text), "%s", "the clock has jumped");
@@ -205,7 +205,7 @@ static void test_out_of_service(void **state) {
 
 static void test_no_custodians(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.cfg.kms_registry.bytes[0] = 1; /* Not a development node. */
     const char *page = write_page(&world);
@@ -220,7 +220,7 @@ static void test_no_custodians(void **state) {
 /* Member 2 is the collector, and member 3 is dead. */
 static void test_waiting_for_shares(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.now.serving = false;
     world.now.master_hash[0] = 0;
@@ -263,7 +263,7 @@ static void test_waiting_for_shares(void **state) {
 
 static void test_nothing_is_green_while_data_is_missing(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.recovery.is_data_held = true;
     const char *page = write_page(&world);
@@ -284,7 +284,7 @@ static void test_nothing_is_green_while_data_is_missing(void **state) {
 
 static void test_own_records_are_not_counted(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.now.store.namespace_count = 2;
     world.front.own_records = (struct store_stats){ .namespace_count = 1, .key_count = 5 };
@@ -295,7 +295,7 @@ static void test_own_records_are_not_counted(void **state) {
 
 static void test_lag(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.others[1].view.lag_count = 1204;
     world.others[1].view.lag_ms = 9999; /* The ordinary course. */
@@ -314,7 +314,7 @@ static void test_lag(void **state) {
 
 static void test_silent_instances(void **state) {
     (void)state;
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.front.silent_count = 3;
     world.front.silent_stop = "for id in 5; do cast send 0x11 'stop(uint256)' $id; done";
@@ -330,7 +330,7 @@ static void test_degraded(void **state) {
         .is_any = true,
         .at = { { .applies = true, .detail = "<why>", .fails = "Signing", .action = "Wait" } },
     };
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.front.degraded = &degraded;
     const char *page = write_page(&world);
@@ -343,7 +343,7 @@ static void test_degraded(void **state) {
 static void test_untrusted_text_is_escaped(void **state) {
     (void)state;
     static const char hostile[] = "\"><script>alert('1')</script><img src=x onerror=y>";
-    struct world world;
+    static struct world world;
     open_world(&world);
     world.now.serving = false;
     world.cfg.version = hostile;
