@@ -104,8 +104,10 @@ def test_a_halt_extends_service_and_nothing_else(chain: Chain, upgrade: Upgrade)
         for words in ("key", "enable", "leaked", "--version", 1), ("restore", "halt.backup", "--yes"):
             assert "the chain has halted" in upgrade.ctl(*words, "--app-id", SAMPLE_APP, *OWNER, code=5)
         assert "the chain has halted" in upgrade.approve(3, code=5)
+        state = {"incarnation": b"j" * 16, "master_secret_hash": bytes(32), "unix_ms": int(time.time() * 1000),
+                 "generations_contract": bytes.fromhex(chain.generations[2:])}
         with old.connect_known(joiner) as peer, fails(UNAVAILABLE, "no node gets a secret"):
-            peer.call("PeerService/FetchMasterSecret", nonce=bytes(32),
+            peer.call("PeerService/FetchMasterSecret", state=state, nonce=bytes(32),
                       wanted_hash=bytes.fromhex(chain.secret_hash()[2:]))
 
         # The sources' heads differ while the chain catches up, and a revocation in an old block counts.

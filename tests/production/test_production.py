@@ -116,7 +116,8 @@ class ProductionNode(LiveNode):
         return NODE
 
     def start(self):
-        for name in (*TRUST_ROOTS, "PINNED_GENERATION_HASH", "ATTESTATION_ROOT_SHA256"):
+        for name in (*TRUST_ROOTS, "PINNED_GENERATION_HASH", "ATTESTATION_ROOT_SHA256", "CHAIN_SOURCES",
+                     "CHAIN_SOURCES_CA_FILE"):
             self.env.pop(name, None)
         super().start()
 

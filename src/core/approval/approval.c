@@ -57,6 +57,11 @@ bool approval_may_decide(const struct adoption_standing *standing, const struct 
                    "stopped on chain");
         return false;
     }
+    if (standing->is_last_in_halt && !standing->is_current) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "the chain has halted; approvals are available again when it has caught up");
+        return false;
+    }
     /* A rotation voids approvals, and a withdrawal under a retired generation would reach no later one. */
     if (!standing->is_current) {
         status_set(why, STATUS_UNAVAILABLE,

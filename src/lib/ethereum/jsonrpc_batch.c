@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/hex.h"
 #include "base/json.h"
@@ -237,8 +238,11 @@ static bool revert_data(const json_t *error, uint8_t bytes[static REVERT_BYTES_M
 
 static bool says_reverted(const json_t *error) {
     const char *message = json_string_value(json_object_get(error, "message"));
+    /* Nethermind's message is "VM execution error.", and its data "revert" or "Reverted 0x...". */
+    const char *data = json_string_value(json_object_get(error, "data"));
     return json_integer_value(json_object_get(error, "code")) == JSONRPC_CODE_REVERTED ||
-           strstr(message, "revert") != NULL;
+           strstr(message, "revert") != NULL ||
+           (data != NULL && strncasecmp(data, "revert", 6) == 0);
 }
 
 bool jsonrpc_batch_error(const struct jsonrpc_batch *batch, size_t idx, struct jsonrpc_error *out) {

@@ -25,6 +25,8 @@ static struct row {
     { "odd_digits", "eth_call", "'result':'0xab'", "'result':'0xa'", ABSTAINS },
     { "revert_texts", "eth_call", FAILURE("execution reverted"),
       "'error':{'code':3,'message':'no','data':'0x12345678'}", SAME },
+    { "revert_in_data", "eth_call", FAILURE("execution reverted"),
+      "'error':{'code':-32015,'message':'VM execution error.','data':'Reverted 0x'}", SAME },
     { "revert_or_empty", "eth_call", FAILURE("execution reverted"), "'result':'0x'", DIFFERENT },
     { "other_error", "eth_call", "'result':'0x'", FAILURE("header not found"), ABSTAINS },
     { "code_cannot_revert", "eth_getCode", "'result':'0x'", FAILURE("reverted"), ABSTAINS },
