@@ -7,8 +7,8 @@ import subprocess
 from harness import BUILD, DEADLINE_S, ROOT
 
 
-def test_the_demo_shows_each_step_and_passes(tmp_path):
-    command = [str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD), "--call-ms", "200"]
+def run_demo(tmp_path, *options):
+    command = [str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD), *options]
     done = subprocess.run(command, cwd=ROOT, env={**os.environ, "TMPDIR": str(tmp_path)},
                           capture_output=True, text=True, timeout=4 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -24,3 +24,8 @@ def test_the_demo_shows_each_step_and_passes(tmp_path):
     rows = re.findall(r"^  node-\d +(\d+)  ([0-9a-f]{16})$", done.stdout, re.M)
     assert len(rows) == 3 and len(set(rows)) == 1
     assert not list(tmp_path.iterdir())
+    return done.stdout
+
+
+def test_the_demo_shows_each_step_and_passes(tmp_path):
+    run_demo(tmp_path, "--call-ms", "200")

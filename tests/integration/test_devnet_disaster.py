@@ -13,8 +13,8 @@ SETTINGS = ("REGISTRY_REFRESH_SECONDS=1", "HASH_CONFIRMATIONS=1", "CONFIRMATION_
             "DATA_SYNC_INTERVAL_SECONDS=1")
 
 
-def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
-    quick = ["--nodes", "2", "--call-ms", "100", "--register-after", "0", "--pause", "1"]
+def run_drill(tmp_path: Path, *options: str) -> str:
+    quick = ["--nodes", "2", "--register-after", "0", "--pause", "1", *options]
     for setting in SETTINGS:
         quick += ["--set", setting]
     done = subprocess.run(
@@ -31,3 +31,8 @@ def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
         at += done.stdout[at:].index(step)
     assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 4
     assert not list(tmp_path.iterdir())
+    return done.stdout
+
+
+def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
+    run_drill(tmp_path, "--call-ms", "100")

@@ -2,7 +2,7 @@
 """tools/devnet demo: a cluster under load loses a node, gets it back, has another cut off, heals,
 and is then asked whether all nodes hold the same data and every write that was acknowledged.
 
-With --sources, an application also signs and stores through an agent, and each chain source fails."""
+With --sources, an application also signs and stores through an agent, and one chain source dies."""
 from __future__ import annotations
 
 import argparse
@@ -209,24 +209,16 @@ def same_key_everywhere(net: Devnet) -> None:
     note("all nodes derive the same key (its SHA-256 begins with %s)" % shown)
 
 
-def await_source(net: Devnet, number: int, is_ok: bool) -> str:
-    """Waits until every node reports the source as healthy, or as faulty. Returns their reports."""
-    def reported() -> str:
-        states = [source["state"] for node in net.nodes
-                  for source in (net.page(node) or {}).get("chain_sources", ())
-                  if source["host"] == host_name(number) and (source["state"] == "ok") == is_ok]
-        return ", ".join(states) if len(states) == len(net.nodes) else ""
-    return until("the nodes did not report a change of " + host_name(number), reported, 2 * STEP_S)
+def lose_a_source(net: Devnet) -> None:
+    """The first source is the one that clients prefer."""
+    def is_reported(node: Node) -> bool:
+        return any((source["host"], source["state"]) == (host_name(1), "failing")
+                   for source in (net.page(node) or {}).get("chain_sources", ()))
 
-
-def break_each_source(net: Devnet, load: Load) -> None:
-    for number, fault, text in (1, "dead", "dies"), (2, "fork", "forks"), (3, "limit", "returns 429"):
-        say("chain source %d %s" % (number, text))
-        net.set_fault(net.sources[number - 1], fault)
-        note("the nodes report %s: %s" % (host_name(number), await_source(net, number, is_ok=False)))
-        load.await_writes(WRITES // 2)
-        net.set_fault(net.sources[number - 1], "ok")
-        await_source(net, number, is_ok=True)
+    say("a chain source dies, and stays dead")
+    net.set_fault(net.sources[0], "dead")
+    until("the nodes did not report it", lambda: all(map(is_reported, net.nodes)), STEP_S)
+    note("all nodes report %s as failing" % host_name(1))
 
 
 def lose_a_node(net: Devnet, load: Load, node: Node) -> None:
@@ -307,10 +299,10 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
     load = Load(net)
     try:
         load.await_writes(WRITES)
+        if net.sources:
+            lose_a_source(net)
         lose_a_node(net, load, net.nodes[1])
         written = cut_a_node_off(net, load, net.nodes[2])
-        if net.sources:
-            break_each_source(net, load)
     finally:
         load.stop()
     say("the clients stop; the nodes are compared")

@@ -20,13 +20,14 @@ from devnet_chain import KMS_APP_ID, SAMPLE_APP_ID
 from devnet_demo import note
 from devnet_lib import START_S, Devnet
 from devnet_sequencer import CATCH_UP_SPEED
-from devnet_sources import COUNT, FAULTS, NAME_PREFIX
+from devnet_sources import COUNT, NAME_PREFIX
 from devnet_ways import Node, start_helios
 from pause import paused
 
 RATE = 21  # Calls a second.
 LIMIT_S = 1.0
 UNKNOWN_WRITES_MAX = 5
+REVOCATION_S = 15
 NODE_COUNT = 3
 FAULT_S = 12  # Longer than a call's timeout, and than the nodes' interval between registry reads.
 MEMBERS_S = 35  # An agent reads the list of nodes every 30 s.
@@ -59,6 +60,21 @@ class Rig:
         if done.returncode != 0:
             raise Failure(f"novakmsctl {line} failed: {(done.stderr or done.stdout).strip()}")
         return done.stdout
+
+    def register_caller(self) -> str:
+        """Registers a new wallet as the identity of put(), and returns its address."""
+        self.key_file = f"caller-{time.monotonic_ns()}.key"
+        wallet = self.ctl("identity new " + self.key_file).split()[0]
+        self.net.chain.transact(*self.net.registration({
+            "app_id": SAMPLE_APP_ID, "wallet": wallet, "url": "https://app.example",
+            "tee_pubkey": "0x"}, 1))
+        time.sleep(2)  # Helios sees a block up to a second late.
+        return wallet
+
+    def put(self, node: Node | None) -> None:
+        """Without a node, novakmsctl finds the nodes on chain."""
+        server = f"--server {node['url']} --server-wallet {node['wallet']}" if node else ""
+        self.ctl(f"put key value --durability quorum --identity {self.key_file} {server}")
 
     def await_voters(self) -> None:
         def is_settled(node: Node) -> bool:
@@ -201,10 +217,27 @@ def break_providers(rig: Rig, seconds: float, fault: str, **helios_settings: Any
 
 
 def break_source(fault: str, rig: Rig) -> None:
-    sources = rig.net.sources[0], rig.providers[0]
+    """Also revokes a caller during the fault. A liar hides that revocation."""
+    def is_revoked() -> bool:
+        time.sleep(0.25)
+        try:
+            rig.put(rig.used)
+        except Failure as failure:
+            return "STOPPED" in str(failure)
+        return False
+
+    sources, wallet = (rig.net.sources[0], rig.providers[0]), rig.register_caller()
+    rig.put(rig.used)
     for source in sources:
-        rig.net.set_fault(source, fault)
-    rig.hold(2 * FAULT_S)
+        rig.net.set_fault(source, fault, wallet)
+    rig.net.platform("stopInstance(address)", wallet)
+    revoked_at = time.monotonic()
+    try:
+        until("a revoked caller was not refused", is_revoked, REVOCATION_S)
+        note(f"a revoked caller is refused after {time.monotonic() - revoked_at:.1f} s")
+    except Failure as failure:
+        rig.misses.append(str(failure))
+    rig.hold(FAULT_S)
     for source in sources:
         rig.net.set_fault(source, "ok")
 
@@ -243,14 +276,9 @@ def halt(rig: Rig) -> None:
 def first_call(rig: Rig) -> None:
     """Each time includes starting novakmsctl, and its handshakes through the platform's proxy."""
     def time_put(node: Node | None) -> float:
-        key = f"caller-{time.monotonic_ns()}.key"
-        net.chain.transact(*net.registration({
-            "app_id": SAMPLE_APP_ID, "wallet": rig.ctl("identity new " + key).split()[0],
-            "url": "https://app.example", "tee_pubkey": "0x"}, 1))
-        time.sleep(2)  # Helios sees a block up to a second late.
-        server = f"--server {node['url']} --server-wallet {node['wallet']}" if node else ""
+        rig.register_caller()
         began_at = time.monotonic()
-        rig.ctl(f"put first value --durability quorum --identity {key} {server}")
+        rig.put(node)
         return time.monotonic() - began_at
 
     net = rig.net
@@ -311,9 +339,9 @@ EVENTS = {
                        lambda rig: break_providers(rig, 60, "hang", call_ms=60000)),
     "halt": Event("chain", "the chain halts and catches up, with backups meanwhile", halt),
     **{"source-" + fault: Event(
-        "sources", f"the first provider of nodes and application gets {FAULTS[fault]}",
+        "sources", f"one provider has this fault; a revocation takes under {REVOCATION_S} s",
         functools.partial(break_source, fault), needs_sources=True)
-       for fault in ("dead", "hang", "limit", "stale", "fork")},
+       for fault in ("dead", "hang", "limit", "stale", "fork", "lie")},
     "requests": Event("costs", "requests a day at each provider", count_requests, needs_sources=True),
     "first-call": Event("costs", "a new caller's first call; under 1 s with sources", first_call),
 }
