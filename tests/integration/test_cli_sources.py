@@ -199,6 +199,7 @@ def test_doctor_and_status_show_each_source(clone: Clone, chain: Chain, sources:
         found = findings_at("ok", "failing", "ok")
         assert found["no-spare-source"]["severity"] == "critical"
         assert found["source-failed"]["detail"].endswith(f": {sources[1].host}.")
+        assert f'nova_kms_chain_source_up{{source="{sources[1].host}"}} 0' in cluster.nodes[0].metrics()
         for command in "doctor", "status":
             assert re.search(rf"source:? +{sources[1].host}  failing.*429", ask(command))
         assert json.loads(ask("status", "--json"))["chain_sources"][0]["head_block"] > 0
