@@ -192,16 +192,20 @@ def test_doctor_and_status_show_each_source(clone: Clone, chain: Chain, sources:
         said = eventually(f"the sources are {states}", look, every_s=0.5)
         return {item["id"]: item for item in said["problems"] + said["advice"] if "source" in item["id"]}
 
-    with contextlib.closing(Cluster(chain, 1, **sources.env)) as cluster:
+    # Halfway through the upgrade that adopts sources: the new node gets the secret from the old one.
+    with (contextlib.closing(Cluster(chain, 1)) as old,
+          contextlib.closing(Cluster(chain, 1, old.host, **sources.env)) as cluster):
         clone.env.update(cluster.host.env)
-        assert not findings_at("ok", "ok", "ok")
+        assert list(findings_at("ok", "ok", "ok")) == ["sources-off"]
         sources[1].set(limited=True)
         found = findings_at("ok", "failing", "ok")
         assert found["no-spare-source"]["severity"] == "critical"
+        assert len(found["sources-off"]["instances"]) == len(found["no-spare-source"]["instances"]) == 1
         assert found["source-failed"]["detail"].endswith(f": {sources[1].host}.")
         assert f'nova_kms_chain_source_up{{source="{sources[1].host}"}} 0' in cluster.nodes[0].metrics()
-        for command in "doctor", "status":
-            assert re.search(rf"source:? +{sources[1].host}  failing.*429", ask(command))
-        assert json.loads(ask("status", "--json"))["chain_sources"][0]["head_block"] > 0
+        status = ["status", "--server", cluster.nodes[0].odyn.node_url]
+        for command in ["doctor"], status:
+            assert re.search(rf"source:? +{sources[1].host}  failing.*429", ask(*command))
+        assert json.loads(ask(*status, "--json"))["chain_sources"][0]["head_block"] > 0
         sources.heal()
-        assert not findings_at("ok", "ok", "ok")
+        assert list(findings_at("ok", "ok", "ok")) == ["sources-off"]
