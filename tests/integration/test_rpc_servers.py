@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""novakmsctl behind RPC servers that fail, lag, are slow or report a halt. The node reads the true chain."""
+"""novakmsctl behind RPC servers that fail, lag, are slow or report a halt."""
 from __future__ import annotations
 
 import http.server
 import json
 import pathlib
+import re
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -86,11 +87,12 @@ def test_a_failed_read_moves_on(world: World, user: FileUser, provider: Provider
     provider.rule = rule
     state = world.cluster.net.state
     urls = "--rpc-url", f"{provider.url},{provider.upstream}/?SECOND"
-    for words, code in ((("nodes",), 0), (("recovery", "status"), 0), (("doctor",), 1), (
-            ("cluster", "init", "new", "--chain-id", state["chain_id"], "--kms-registry", state["kms_registry"]), 0)):
+    init = ("cluster", "init", "new", "--chain-id", state["chain_id"],
+            "--kms-registry", state["kms_registry"])
+    for words, code in (("nodes",), 0), (("recovery", "status"), 0), (("doctor",), 1), (init, 0):
         done = user.run(*words, *urls, code=code)
         assert done.stderr.count(f"next RPC server after http://127.0.0.1:{provider.server_port}/") == 1
-        assert not any(word in done.stdout + done.stderr for word in ("FIRST", "SECOND", "halted", "check app"))
+        assert not re.search("FIRST|SECOND|halted|check app", done.stdout + done.stderr)
     assert provider.paths == {"/v2/FIRST"}
 
 
@@ -129,14 +131,15 @@ def test_backups_and_diagnosis_name_a_halt(world: World, user: FileUser, provide
     assert "The chain has halted" in step and "novakmsctl backup" in step
 
 
-def test_nothing_is_entrusted_to_a_node_of_an_old_block(world: World, user: FileUser, provider: Provider) -> None:
+def test_an_old_block_vouches_for_no_node(world: World, user: FileUser, provider: Provider) -> None:
     owner = "--identity", world.cluster.net.dir / "owner.key"
     user.anchor("add", world.measurement(1), *user.named)
     user.fetch()
     before = user.files()
     provider.rule = behind
     user.env["NOVAKMS_RPC_URL"] = provider.url
-    for words in (("approve", "0x" + "c0" * 32, "--yes", *user.key), ("verify",), ("upgrade", "1", "--once"),
+    for words in (("approve", "0x" + "c0" * 32, "--yes", *user.key),
+                  ("verify",), ("upgrade", "1", "--once"),
                   ("custodian", "sync", "--out", "shares", *user.key),
                   ("recovery", "fetch", "--out", "shares", *user.key),
                   ("recovery", "give", user.share(), "--yes", *user.key, "--chain-rpc", provider.url,
@@ -146,5 +149,6 @@ def test_nothing_is_entrusted_to_a_node_of_an_old_block(world: World, user: File
         assert "the chain has halted" in error and "Using the registry" not in error
     assert user.files() == before
     # One provider must not become both witnesses.
-    user.witnesses = "--chain-rpc", provider.url, "--chain-rpc", f"{other_host(provider.url)},{provider.upstream}"
+    user.witnesses = ("--chain-rpc", provider.url,
+                      "--chain-rpc", f"{other_host(provider.url)},{provider.upstream}")
     assert "have the host 127.0.0.1" in user.give(code=2).stderr

@@ -87,7 +87,8 @@ def test_it_believes_no_chain_but_its_own_light_client(url):
 
 @pytest.mark.parametrize("separator", [",", " ", ";"])
 def test_a_list_cannot_add_a_server_to_the_light_client(separator):
-    code, _, err = run("--check-config", HELIOS_RPC_URL="http://127.0.0.1:18545/" + separator + "https://rpc.invalid")
+    urls = "http://127.0.0.1:18545/" + separator + "https://rpc.invalid"
+    code, _, err = run("--check-config", HELIOS_RPC_URL=urls)
     assert code == 2 and "HELIOS_RPC_URL=" in err and "not allowed" in err
 
 

@@ -192,8 +192,7 @@ struct novakms_cfg {
      * ("0x" and 40 hex digits). The contract is read through the JSON-RPC server at rpc_url, which
      * must serve chain_id. These values always come from the program, never from the chain. The
      * JSON-RPC server decides which nodes are trusted, so use a light client or a server of your
-     * own. rpc_url may list several servers, separated by commas. A failed read moves to the next,
-     * so each of them is trusted alone. */
+     * own. rpc_url may be a comma-separated list of fallbacks, each of which is trusted alone. */
     const char *rpc_url;
     const char *registry_address;
     uint64_t kms_app_id;

@@ -246,6 +246,7 @@ RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct stat
     bool is_slow[RPC_URLS_COUNT_MAX] = { false };
     struct status earlier = { 0 };
     struct rc failure = OK;
+    ASSERT(count > 0);
     for (size_t turn = 0; turn < 2 * count; turn++) {
         const size_t idx = (first_idx + turn) % count;
         if (turn >= count && !is_slow[idx]) {

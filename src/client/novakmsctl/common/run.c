@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/authorize.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/connect.h"
 #include "novakmsctl/trust/nodes.h"
 

@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "ethereum/abi.h"
 #include "ethereum/jsonrpc.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 
 /* The calls of one batch. */
 enum { CODE, DOMAIN_SEPARATOR, THRESHOLD, OWNERS };

@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 
 /* ---- Opening ---- */

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"

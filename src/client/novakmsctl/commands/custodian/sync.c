@@ -12,8 +12,8 @@
 #include "novakms/v1/approval.pb-c.h"
 #include "novakmsctl/commands/custodian/settings.h"
 #include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
 

@@ -7,9 +7,9 @@
 
 #include "base/text.h"
 #include "novakmsctl/commands/doctor/doctor.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/trust.h"
 
 #define PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789,.-_:/"

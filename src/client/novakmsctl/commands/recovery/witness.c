@@ -12,8 +12,8 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "ethereum/rpc_urls.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/chain.h"
 #include "novakmsctl/trust/nodes.h"
 
 /* One server may have a block before the other. */

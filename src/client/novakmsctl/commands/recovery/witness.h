@@ -23,7 +23,7 @@ enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
                                           const struct share_text *text);
 /* Likewise with one server, and without printing. DENIED for a difference, or the errors of chain.h. */
 RC ctl_witness_check_cluster(const char *url, const struct share_text *text, struct status *why);
-/* Calls chain_init for the contracts that a text names. */
+/* Calls ctl_chain_open for the contracts that a text names. */
 RC ctl_witness_open(struct chain **out, const char *url, const struct share_text *text,
                     struct status *why);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies one policy to all of a command's readers of the chain (chain.h). */
-#include "novakmsctl/trust/chain.h"
+#include "novakmsctl/common/chain.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -80,18 +80,12 @@ static void adjust(struct registry_chain_cfg *cfg) {
     DEFAULT(cfg->timeout_ms, timeout_ms);
 }
 
-static void adjust_client_cb(struct registry_chain_cfg *cfg) {
-    cfg->timeout_ms = 0;
-    cfg->total_ms = 0;
-    adjust(cfg);
-}
-
 void ctl_chain_setup(const struct ctl_options *o) {
     accepts_old_head = o->command->works_during_halt;
     if (o->where.timeout_ms != 0) {
         timeout_ms = o->where.timeout_ms > TIMEOUT_MS_MIN ? o->where.timeout_ms : TIMEOUT_MS_MIN;
     }
-    client_members_adjust_all(adjust_client_cb);
+    client_members_adjust_all(adjust);
 }
 
 RC ctl_chain_open(struct chain **out, const struct registry_chain_cfg *cfg, struct status *why) {
