@@ -107,6 +107,12 @@ def test_the_agent_as_an_enclave_starts_it(net):
             eventually("a key", lambda: not agent.begin("Derive", path=b"p").exception())
 
 
+def test_the_agent_passes_over_a_dead_rpc_server(net):
+    with held_address() as dead:
+        with Agent(*net.where(rpc_url=f"http://{dead},{net.chain.url}", identity=net.key)) as agent:
+            eventually("a key", lambda: not agent.begin("Derive", path=b"p").exception())
+
+
 def test_a_node_is_found_on_chain(net):
     me = json.loads(net.ctl("whoami", "--json").stdout)
     assert me["wallet"] == net.wallet and me["app_id"] == SAMPLE_APP
