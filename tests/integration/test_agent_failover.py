@@ -50,7 +50,8 @@ def test_the_lists_lifetime_is_bounded() -> None:
         refused(2, "at most 1d", "--registry-ttl", value)
 
 
-def test_a_node_without_the_secret_says_so(chain: Any, make_live_node: Any, tmp_path: pathlib.Path) -> None:
+def test_a_node_without_the_secret_says_so(chain: Any, make_live_node: Any,
+                                           tmp_path: pathlib.Path) -> None:
     first, wallet = make_live_node(), harness.Wallet()
     chain.register(wallet.text, SAMPLE_APP)
     first.await_ready()

@@ -193,6 +193,7 @@ nova_test(client/libnovakms/client_conditional MODULES libnovakms LIBRARIES gen_
 nova_test(client/libnovakms/client_defaults MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_test(client/libnovakms/client_keys MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_test(client/libnovakms/client_retry MODULES libnovakms LIBRARIES gen_protobuf_c)
+nova_test(client/libnovakms/client_registry_cfg MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_test(client/libnovakms/client_standby MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_test(client/libnovakms/client_stamps MODULES libnovakms LIBRARIES gen_protobuf_c)
 nova_test(lib/registry/registry_signatures MODULES registry)

@@ -667,62 +667,8 @@ static void test_registry_file_that_is_gone_for_a_while(void **state) {
     close_chain_world(w);
 }
 
-/* ---- Configuration ---- */
-
-static struct cfg_row {
-    const char *name;
-    const char *words; /* Of the refusal; NULL: it opens. */
-    struct novakms_cfg cfg;
-} cfg_rows[] = {
-    { "all", NULL, { .rpc_url = "http://a:1", .registry_address = REGISTRY, .kms_app_id = 49 } },
-    { "no_address", "registry_address", { .rpc_url = "http://a:1", .kms_app_id = 49 } },
-    { "no_app", "kms_app_id", { .rpc_url = "http://a:1", .registry_address = REGISTRY } },
-    { "bad_address",
-      "registry_address",
-      { .rpc_url = "http://a:1", .registry_address = "0x12", .kms_app_id = 49 } },
-    { "zero_address",
-      "registry_address",
-      { .rpc_url = "http://a:1",
-        .registry_address = "0x0000000000000000000000000000000000000000",
-        .kms_app_id = 49 } },
-    { "bad_url",
-      "http://host:port",
-      { .rpc_url = "ftp://a:1", .registry_address = REGISTRY, .kms_app_id = 49 } },
-    { "no_url", "rpc_url", { .servers = "a:1", .registry_address = REGISTRY } },
-    { "two_registries",
-      "one registry",
-      { .rpc_url = "http://a:1",
-        .registry_path = "f",
-        .registry_address = REGISTRY,
-        .kms_app_id = 49 } },
-    { "ttl_max",
-      NULL,
-      { .rpc_url = "http://a:1",
-        .registry_address = REGISTRY,
-        .kms_app_id = 49,
-        .registry_ttl_ms = CLIENT_LIST_TTL_MAX_MS } },
-    { "ttl_over_max",
-      "registry_ttl_ms",
-      { .rpc_url = "http://a:1",
-        .registry_address = REGISTRY,
-        .kms_app_id = 49,
-        .registry_ttl_ms = CLIENT_LIST_TTL_MAX_MS + 1 } },
-};
-
-static void test_cfg(void **state) {
-    const struct cfg_row *row = *state;
-    struct novakms *client = NULL;
-    char error[NOVAKMS_TEXT_BYTES];
-    enum novakms_code code = novakms_open(&row->cfg, &client, error);
-    assert_int_equal(code, row->words == NULL ? NOVAKMS_OK : NOVAKMS_INVALID_ARGUMENT);
-    if (row->words != NULL && strstr(error, row->words) == NULL) {
-        fail_msg("%s", error);
-    }
-    novakms_close(&client);
-}
-
 int main(void) {
-    struct CMUnitTest tests[32 + TEST_ROWS(cfg_rows)] = {
+    static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_finds_a_node),
         cmocka_unit_test(test_begins_anywhere),
         cmocka_unit_test(test_dead_node_is_skipped),
@@ -749,7 +695,5 @@ int main(void) {
         cmocka_unit_test(test_close_while_the_chain_hangs),
         cmocka_unit_test(test_registry_file_that_is_gone_for_a_while),
     };
-    size_t count = TEST_LISTED(tests);
-    TEST_ADD_ROWS(tests, count, test_cfg, cfg_rows);
-    return _cmocka_run_group_tests("client_chain", tests, count, NULL, NULL);
+    return cmocka_run_group_tests_name("client_chain", tests, NULL, NULL);
 }
