@@ -2,7 +2,7 @@
 """A node that reads one server does not serve a stopped instance again."""
 from typing import Any
 
-from chain import SAMPLE_APP, Chain, await_refusal, await_served, derive_or_error
+from chain import KMS_APP, SAMPLE_APP, Chain, await_refusal, await_served, derive_or_error, free_port
 from chain_sources import Sources
 from harness import PERMISSION_DENIED, Closed, Wallet
 
@@ -15,6 +15,21 @@ def key_of(node: Any, wallet: Wallet) -> Any:
         return None
 
 
+def is_listed(node: Any, wallet: Wallet) -> bool:
+    with node.connect() as conn:
+        return any(row.wallet.hex() == wallet.text[2:].lower() for row in conn.call("NodeService/ListNodes").nodes)
+
+
+def assert_stays_refused(chain: Chain, node: Any, server: Any, wallet: Wallet) -> None:
+    server.lie(chain.apps, SAMPLE_APP, wallet.text)
+    goal = server.counts()["forged"] + 3
+
+    def has_read_the_lie() -> bool:
+        assert key_of(node, wallet) is None
+        return bool(server.counts()["forged"] >= goal)
+    node.eventually("the node has read the false state", has_read_the_lie)
+
+
 def test_false_state_does_not_revive_an_instance(chain: Chain, make_live_node: Any) -> None:
     with Sources(chain, 1) as (server,):
         node = make_live_node(HELIOS_RPC_URL=server.plain)
@@ -23,12 +38,14 @@ def test_false_state_does_not_revive_an_instance(chain: Chain, make_live_node: A
             await_served(node, kms)
             chain.stop_instance(kms.wallet.text)
             assert await_refusal(node, kms).code == PERMISSION_DENIED
-        server.lie(chain.apps, SAMPLE_APP, kms.wallet.text)
+        assert_stays_refused(chain, node, server, kms.wallet)
 
-        def is_refused_after_lies() -> bool:
-            assert key_of(node, kms.wallet) is None
-            return bool(server.counts()["forged"] >= 4)
-        node.eventually("the node has read the false state", is_refused_after_lies)
+        member = Wallet()  # It never connects, so the node knows it only from the list.
+        chain.register(member.text, KMS_APP, "https://127.0.0.1:%d" % free_port())
+        node.eventually("the member is listed", lambda: is_listed(node, member))
+        chain.stop_instance(member.text)
+        node.eventually("the member has left", lambda: not is_listed(node, member))
+        assert_stays_refused(chain, node, server, member)
 
 
 def test_a_reorganization_undoes_an_unconfirmed_stop(chain: Chain, make_live_node: Any) -> None:

@@ -63,6 +63,12 @@ def test_the_environment_sets_no_trust_root(name):
     assert re.search(refused, shown, re.M)
 
 
+@pytest.mark.parametrize("name", ["CHAIN_SOURCES", "CHAIN_SOURCES_CA_FILE"])
+def test_the_environment_adds_no_chain_source(name):
+    code, _, err = run("--check-config", **{name: "https://a.test,https://b.test,https://c.test"})
+    assert (code, err.splitlines()[1:]) == (2, ["%s: not allowed; %s" % (name, FIXED)])
+
+
 def test_all_refused_variables_are_named_at_once():
     code, _, err = run(**TRUST_ROOTS, NODE_WORKERS="0")
     assert code == 2
@@ -117,8 +123,7 @@ class ProductionNode(LiveNode):
         return NODE
 
     def start(self):
-        for name in (*TRUST_ROOTS, "PINNED_GENERATION_HASH", "ATTESTATION_ROOT_SHA256", "CHAIN_SOURCES",
-                     "CHAIN_SOURCES_CA_FILE"):
+        for name in (*TRUST_ROOTS, "PINNED_GENERATION_HASH", "ATTESTATION_ROOT_SHA256"):
             self.env.pop(name, None)
         super().start()
 

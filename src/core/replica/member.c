@@ -67,7 +67,7 @@ void member_hear(struct member *m, const struct replica_state *state,
                  const struct replica_now *now) {
     m->peer.said.ms = now->mono_ms;
     m->peer.said.unix_ms = state->unix_ms;
-    if (state->head_block != m->peer.said.head_block) {
+    if (state->head_block != m->peer.said.head_block || state->head_unix_ms != 0) {
         m->peer.said.head_block = state->head_block;
         /* Releases up to 0.3.0 report no timestamp. Their clock is no earlier than it. */
         m->peer.said.head_unix_ms = state->head_unix_ms != 0 ? state->head_unix_ms : state->unix_ms;

@@ -43,6 +43,9 @@ RC halt_take_old(struct halt *halt, uint64_t number, const struct votes *newest,
         halt->is_halted = true;
         halt->number = number;
         halt->as_of_ms = is_unanimous ? asked_at_ms : halt->goal_at_ms;
+    }
+    /* A goal that is not reached in time may be one source's error. */
+    if (is_unanimous || has_reached_goal || asked_at_ms - halt->goal_at_ms > halt->cfg.lag_ms_max) {
         halt->goal_number = highest;
         halt->goal_at_ms = asked_at_ms;
     }

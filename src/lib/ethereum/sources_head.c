@@ -66,6 +66,12 @@ static RC take_round(struct sources *sources, const struct round *round, struct 
         return FAIL(why, UNAVAILABLE,
                     "no majority agrees on a block; see chain_sources in /status");
     }
+    /* Only the host's clock dates the first head, and an honest source confirms any past block. */
+    if (!sources->anchor.has_head &&
+        !vote_is_newest(&round->head, &round->newest, sources->anchor.cfg.stall_ms / 1000)) {
+        return FAIL(why, UNAVAILABLE,
+                    "their newest blocks are too far apart; see chain_sources in /status");
+    }
     *out = (struct sources_head){ .head = round->head.block,
                                   .base_fee_wei = round->head.base_fee_wei,
                                   .as_of_unix_ms = round->head.block.timestamp_unix_s * 1000 };

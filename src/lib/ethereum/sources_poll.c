@@ -77,10 +77,23 @@ static RC locked_open(struct sources *sources, const struct jsonrpc_batch *batch
 
 /* ---- Waiting ---- */
 
-static const struct vote *winner_of(const struct sources_poll *poll, size_t idx) {
+static bool takes_median(const struct sources_poll *poll, size_t idx) {
     const enum ballot_rule rule = ballot_rule_of(&poll->request.calls[idx]);
-    return rule == BALLOT_HINT || rule == BALLOT_NEWEST ? vote_median(&poll->votes[idx])
-                                                        : vote_decide(&poll->votes[idx]);
+    return rule == BALLOT_HINT || rule == BALLOT_NEWEST;
+}
+
+static const struct vote *winner_of(const struct sources_poll *poll, size_t idx) {
+    return takes_median(poll, idx) ? vote_median(&poll->votes[idx])
+                                   : vote_decide(&poll->votes[idx]);
+}
+
+/* Anybody's contract can fail at every source. A source that hangs must not prolong that call. */
+static bool is_lost(const struct sources_poll *poll, size_t idx) {
+    size_t pending_count = 0;
+    for (size_t i = 0; i < poll->votes[idx].count; i++) {
+        pending_count += poll->parts[i].is_done || poll->votes[idx].at[i].is_cast ? 0 : 1;
+    }
+    return !takes_median(poll, idx) && !vote_is_open(&poll->votes[idx], pending_count);
 }
 
 static bool locked_is_decided(const struct sources *sources, const struct sources_poll *poll,
@@ -88,6 +101,9 @@ static bool locked_is_decided(const struct sources *sources, const struct source
     for (size_t i = 0; i < poll->request.count; i++) {
         const enum ballot_rule rule = ballot_rule_of(&poll->request.calls[i]);
         const struct vote *winner = winner_of(poll, i);
+        if (is_lost(poll, i)) {
+            continue;
+        }
         if (winner == NULL) {
             return locked_has_ended(sources, poll, SOURCES_WAIT_ALL);
         }
@@ -117,11 +133,12 @@ static RC locked_await(struct sources *sources, const struct sources_poll *poll,
     }
     status_set(why, STATUS_UNAVAILABLE, "see chain_sources in /status");
     for (size_t i = sources->count; i > 0; i--) {
-        if (!poll->parts[i - 1].has_response) {
+        const struct sources_part *part = &poll->parts[i - 1];
+        if (!part->has_response && (part->is_done || clock_mono_ms() >= poll->deadline_at_ms)) {
             status_lead(why, "%s failed; ", sources->at[i - 1].report.host);
         }
     }
-    status_lead(why, "only %zu of %zu chain sources respond: ", count, sources->count);
+    status_lead(why, "no majority of the %zu chain sources responds: ", sources->count);
     return ERR(UNAVAILABLE);
 }
 

@@ -24,22 +24,35 @@ static bool reaches(const struct vote *a, const struct vote *b) {
     return a->is_cast && b->is_cast && a->number >= b->number;
 }
 
-static bool has_majority(const struct votes *votes, const struct vote *candidate,
+static size_t support_of(const struct votes *votes, const struct vote *candidate,
                          bool (*supports)(const struct vote *, const struct vote *)) {
     size_t count = 0;
     for (size_t i = 0; i < votes->count; i++) {
         count += supports(&votes->at[i], candidate) ? 1 : 0;
     }
+    return count;
+}
+
+static bool is_majority(const struct votes *votes, size_t count) {
     return 2 * count > votes->count;
 }
 
 const struct vote *vote_decide(const struct votes *votes) {
     for (size_t i = 0; i < votes->count; i++) {
-        if (has_majority(votes, &votes->at[i], vote_equal)) {
+        if (is_majority(votes, support_of(votes, &votes->at[i], vote_equal))) {
             return &votes->at[i];
         }
     }
     return NULL;
+}
+
+bool vote_is_open(const struct votes *votes, size_t pending_count) {
+    for (size_t i = 0; i < votes->count; i++) {
+        if (is_majority(votes, support_of(votes, &votes->at[i], vote_equal) + pending_count)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Like vote_median, among the numbers below limit's. limit may be NULL. */
@@ -48,7 +61,8 @@ static const struct vote *highest_below(const struct votes *votes, const struct 
     for (size_t i = 0; i < votes->count; i++) {
         const struct vote *vote = &votes->at[i];
         if ((limit == NULL || vote->number < limit->number) &&
-            (best == NULL || vote->number > best->number) && has_majority(votes, vote, reaches)) {
+            (best == NULL || vote->number > best->number) &&
+            is_majority(votes, support_of(votes, vote, reaches))) {
             best = vote;
         }
     }
@@ -72,6 +86,14 @@ bool vote_is_recent(const struct vote *block, const struct votes *newest) {
         }
     }
     return true;
+}
+
+bool vote_is_newest(const struct vote *block, const struct votes *newest, uint64_t span_s) {
+    size_t count = 0;
+    for (size_t i = 0; i < newest->count; i++) {
+        count += newest->at[i].is_cast && !vote_trails(block, &newest->at[i], span_s) ? 1 : 0;
+    }
+    return is_majority(newest, count);
 }
 
 struct vote vote_head(const struct votes *newest, void *ctx, vote_fetch_fn *fetch_cb) {

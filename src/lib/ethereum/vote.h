@@ -30,6 +30,8 @@ bool vote_equal(const struct vote *a, const struct vote *b);
 bool vote_is_complete(const struct votes *votes);
 /* Returns a vote whose value has a majority, or NULL. Further votes cannot change that value. */
 const struct vote *vote_decide(const struct votes *votes);
+/* Returns false if no value can get a majority, whatever pending_count further sources return. */
+bool vote_is_open(const struct votes *votes, size_t pending_count);
 /* Returns the vote with the highest number that a majority reaches or exceeds, or NULL. A minority
  * cannot raise it above an honest source's number. With all votes cast, it cannot lower it below one
  * either. */
@@ -39,6 +41,8 @@ const struct vote *vote_median(const struct votes *votes);
 bool vote_trails(const struct vote *a, const struct vote *b, uint64_t span_s);
 /* Returns true if no source reports a newest block that is much later than block. */
 bool vote_is_recent(const struct vote *block, const struct votes *newest);
+/* Returns true if a majority reports a newest block at most span_s seconds after block. */
+bool vote_is_newest(const struct vote *block, const struct votes *newest, uint64_t span_s);
 
 /* Fills *out with the sources' votes on the block with that number. */
 typedef void vote_fetch_fn(void *ctx, uint64_t number, struct votes *out);

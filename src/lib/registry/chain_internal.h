@@ -21,6 +21,7 @@ struct chain_size {
 struct chain_member {
     struct registry_question question;
     bool is_done;         /* Finished in the current read. */
+    bool is_departed;     /* It has left the list, and is kept only for the current read. */
     uint64_t again_at_ms; /* If its record was rejected: when to read it again. */
     uint64_t url_hash;    /* Equal URLs have equal hashes. */
 };

@@ -48,18 +48,22 @@ void chain_members_begin(struct chain *chain) {
 
 /* ---- The list ---- */
 
-static void drop_departed(struct chain *chain, const struct chain_read *list) {
+/* Frees the departed members, except for up to spared_max. Returns how many it has spared. */
+static size_t drop_departed(struct chain *chain, size_t spared_max) {
     size_t kept = 0;
+    size_t spared_count = 0;
     for (size_t i = 0; i < chain->member_count; i++) {
         struct chain_member *member = chain->members[i];
-        if (chain_list_has(list, &member->question.wallet)) {
-            chain->members[kept] = member;
-            kept++;
-        } else {
+        if (member->is_departed && spared_count == spared_max) {
             free(member);
+            continue;
         }
+        spared_count += member->is_departed ? 1 : 0;
+        chain->members[kept] = member;
+        kept++;
     }
     chain->member_count = kept;
+    return spared_count;
 }
 
 /* Walks the list backwards. The registry appends, so later entries are newer, except for those
@@ -103,12 +107,17 @@ RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t lis
     ENSURE(members != NULL, NOMEM);
     chain->members = members;
     ENSURE(wallets != NULL, NOMEM);
-    drop_departed(chain, list);
+    for (size_t i = 0; i < chain->member_count; i++) {
+        members[i]->is_departed = !chain_list_has(list, &members[i]->question.wallet);
+    }
+    /* A departed member's entry is read once more, so that its stop is remembered. */
+    const size_t departed_count =
+        drop_departed(chain, chain->cfg.stops == NULL ? 0 : CHAIN_NEW_COUNT);
     /* In the registry's order; chain_list sorted its copy. */
     TRY(abi_decode_wallets(list->data, wallets, capacity, &count, &out->why));
     struct rc rc = add_newcomers(chain, wallets, count);
     qsort(chain->members, chain->member_count, sizeof(*members), compare_members);
-    out->unread_count = list->wallet_count - chain->member_count;
+    out->unread_count = list->wallet_count + departed_count - chain->member_count;
     return rc;
 }
 
@@ -216,6 +225,7 @@ static void list_latest(struct chain *chain, const struct chain_member **members
 
 RC chain_members_list(struct chain *chain, struct registry_listing *out) {
     size_t count = 0;
+    (void)drop_departed(chain, 0);
     const struct chain_member **members = calloc(chain->member_count + 1, sizeof(*members));
     free(chain->listed);
     chain->listed = calloc(chain->member_count + 1, sizeof(*chain->listed));

@@ -10,6 +10,7 @@
 #include "registry/chain_internal.h"
 
 struct stop {
+    uint64_t instance_id; /* A development registry can give the wallet a later instance. */
     enum auth_instance_status status; /* ACTIVE: no stop is known. */
     struct head block;                /* Where it was first seen. */
     bool is_confirmed;
@@ -70,7 +71,8 @@ static void save(struct chain_stops *stops, const struct wallet *wallet, const s
         node = auth_table_add(&stops->table, wallet);
     }
     ASSERT(node != NULL);
-    if (!stop_of(node)->is_confirmed) { /* Another thread may have confirmed it meanwhile. */
+    /* Another thread may have confirmed it meanwhile. */
+    if (!stop_of(node)->is_confirmed || stop_of(node)->instance_id < stop->instance_id) {
         *stop_of(node) = *stop;
     }
     auth_list_append(&stops->by_use, node);
@@ -101,11 +103,13 @@ void chain_apply_stops(struct chain *chain, struct auth_facts *facts) {
     }
     struct stop stop = load(chain->cfg.stops, &instance->wallet);
     const bool is_active = instance->status == AUTH_INSTANCE_ACTIVE;
-    if (stop.status == AUTH_INSTANCE_ACTIVE) {
+    if (stop.status == AUTH_INSTANCE_ACTIVE || stop.instance_id < instance->id) {
         if (is_active) {
             return;
         }
-        stop = (struct stop){ .status = instance->status, .block = chain->head };
+        stop = (struct stop){ .instance_id = instance->id,
+                              .status = instance->status,
+                              .block = chain->head };
     } else if (!is_active) {
         stop.is_confirmed = chain_is_confirmed(chain, &stop.block);
     } else if (!stop.is_confirmed) {

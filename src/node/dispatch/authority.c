@@ -456,8 +456,7 @@ static bool check_ready(struct state_readiness *readiness, enum auth_role role, 
         return false;
     }
     if (role == AUTH_CALLER && !is_recheck && atomic_load(&readiness->sends_callers_away)) {
-        status_set(why, STATUS_UNAVAILABLE,
-                   "this node's view of the chain is about to expire; use another node");
+        status_set(why, STATUS_UNAVAILABLE, READINESS_SENT_AWAY);
         return false;
     }
     return true;

@@ -56,8 +56,7 @@ static RC check_state(struct method_call *m) {
     return ERR(UNAVAILABLE);
 }
 
-/* For a call that names its app. The authority asks the same about a call with a certificate. */
-static RC check_served(struct method_call *m) {
+RC method_check_served(struct method_call *m) {
     const struct state_shared *shared = &m->env->shared;
     if (state_serves(shared->served, shared->kms_app_id, m->caller.app_id)) {
         return OK;
@@ -69,7 +68,7 @@ static RC check_served(struct method_call *m) {
 static RC check_halt(struct method_call *m) {
     const struct method_row *row = m->row;
     if (row->caller < METHOD_BY_CUSTODIAN || row->works_in_halt ||
-        row->states == METHOD_WHILE_ALWAYS || sources_halt_until_ms(m->env->shared.sources) == 0) {
+        sources_halt_until_ms(m->env->shared.sources) == 0) {
         return OK;
     }
     return FAIL(&m->why, UNAVAILABLE,
@@ -83,7 +82,7 @@ static RC check_row(struct method_call *m, const void *in) {
     TRY(check_state(m));
     TRY(check_halt(m));
     TRY(row->check == NULL ? OK : row->check(m, in));
-    TRY(check_served(m));
+    TRY(method_check_served(m));
     return method_is_signed(row) ? method_verify(m) : OK;
 }
 

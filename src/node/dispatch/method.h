@@ -81,7 +81,7 @@ struct method_row {
     enum method_audit audit;
     const struct method_signing *signing; /* Required if the caller signs. */
     const struct status *wrong_state;     /* The error in other states. NULL: the usual one. */
-    /* While the chain has halted, a serving node refuses an owner's or a custodian's call without this. */
+    /* While the chain has halted, a node refuses an owner's or a custodian's call without this. */
     bool works_in_halt;
     /* Fails if the feature is off or overloaded. May be NULL. This and `check` set m->why. */
     RC (*admit)(struct method_call *m);
@@ -141,5 +141,8 @@ static inline bool method_is_signed(const struct method_row *row) {
 
 /* Performs step 2, and audits a refusal. Returns false with m->why if the handler must not run. */
 bool method_guard(struct method_call *m, const void *in);
+/* DENIED with m->why if the node does not serve m->caller.app_id. method_guard asks this after `check`, and the
+ * authority asks the same about a call with a certificate. */
+RC method_check_served(struct method_call *m);
 /* The error of a stranded node for a call that only a serving node accepts. */
 extern const struct status method_stranded;

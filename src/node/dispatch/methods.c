@@ -6,6 +6,8 @@
 
 static RC find_owner(struct method_call *m, const Novakms__V1__GetOwnerRequest *in) {
     struct registry_signer owner = { 0 };
+    m->caller.app_id = in->app_id;
+    TRY(method_check_served(m));
     TRY(method_find_owner(m, in->app_id, &owner));
     m->caller.owner = owner.wallet;
     return OK;

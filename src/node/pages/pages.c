@@ -30,12 +30,14 @@ static void append_json(struct http_text *body, json_t *json) {
     json_decref(json);
 }
 
-static unsigned write_health(const struct state_snapshot *now, struct http_text *body) {
-    if (now->serving) {
+static unsigned write_health(const struct state_snapshot *now,
+                             const struct state_readiness *readiness, struct http_text *body) {
+    if (now->serving && !atomic_load(&readiness->sends_callers_away)) {
         append_json(body, json_pack("{s:s}", "status", "healthy"));
         return 200;
     }
-    append_json(body, json_pack("{s:s,s:s}", "status", "unavailable", "reason", now->why.text));
+    append_json(body, json_pack("{s:s,s:s}", "status", "unavailable", "reason",
+                                now->serving ? READINESS_SENT_AWAY : now->why.text));
     return 503;
 }
 
@@ -225,7 +227,7 @@ static void handle_health(void *ctx, struct http_exchange *x) {
     struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
     struct state_snapshot now;
     state_status_read(node->status, node->now_ms(), &now);
-    unsigned code = write_health(&now, &body);
+    unsigned code = write_health(&now, state_status_cfg(node->status)->readiness, &body);
     answer_page(x, code, JSON_TYPE, &body);
 }
 

@@ -29,6 +29,8 @@
 enum readiness_check { READINESS_CHECK_MAP(READINESS_CHECK_ENUM) READINESS_CHECK_COUNT };
 #undef READINESS_CHECK_ENUM
 
+#define READINESS_SENT_AWAY "this node's view of the chain is about to expire; use another node"
+
 /* Embedded. The lock is taken only to change a check and log the change, or to read the reason. */
 struct state_readiness {
     pthread_mutex_t mutex;

@@ -167,6 +167,31 @@ static void test_catching_up_needs_every_source_to_advance(void **state) {
     assert_false(halt.is_halted);
 }
 
+static void test_catching_up_survives_one_wrong_report(void **state) {
+    (void)state;
+    struct halt halt = running();
+    assert_int_equal(date_of(&halt, heights(100, 100, 100), 40000), 40000);
+    assert_int_equal(date_of(&halt, heights(150, 160, UINT64_MAX), 50000), 40000);
+    assert_int_equal(date_of(&halt, heights(250, 260, 270), 110000), 0);
+    assert_int_equal(date_of(&halt, heights(350, 360, 370), 120000), 110000);
+}
+
+static void test_one_source_cannot_choose_the_first_head(void **state) {
+    (void)state;
+    const struct votes blocked = heights(TIP, 100, 0);
+    const struct votes open = heights(TIP, 100, TIP - 9);
+    assert_false(vote_is_newest(vote_median(&blocked), &blocked, 30));
+    assert_true(vote_is_newest(vote_median(&open), &open, 30));
+}
+
+static void test_a_source_is_awaited_only_if_it_can_decide(void **state) {
+    (void)state;
+    const struct votes none = heights(0, 0, 0);
+    const struct votes split = heights(1, 2, 0);
+    assert_true(vote_is_open(&none, 2) && vote_is_open(&split, 1));
+    assert_false(vote_is_open(&none, 1) || vote_is_open(&split, 0));
+}
+
 #define ROUND_COUNT 100u
 #define ROUND_MS 10000u
 
@@ -197,6 +222,9 @@ int main(void) {
         cmocka_unit_test(test_the_majority_is_of_the_list),
         cmocka_unit_test(test_a_halt_needs_every_source_at_the_highest_block),
         cmocka_unit_test(test_catching_up_needs_every_source_to_advance),
+        cmocka_unit_test(test_catching_up_survives_one_wrong_report),
+        cmocka_unit_test(test_one_source_cannot_choose_the_first_head),
+        cmocka_unit_test(test_a_source_is_awaited_only_if_it_can_decide),
         cmocka_unit_test(test_no_date_hides_a_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
