@@ -83,8 +83,10 @@ def test_callers_are_sent_to_a_node_with_a_fresh_view(pair: Pair, tmp_path: path
     with stale.connect_known(pair.cluster.caller) as kms:
         def is_sent_away() -> bool:
             """Repeats the outage if the view has expired between two calls."""
-            pair.light_clients[1].set(follows=stale.page("/health")[0] != 200)
-            return SENT_AWAY in str(derive_or_error(kms)[1])
+            code, health = stale.page("/health")
+            is_reported = code == 503 and SENT_AWAY in health["reason"]
+            pair.light_clients[1].set(follows=code != 200 and not is_reported)
+            return is_reported and SENT_AWAY in str(derive_or_error(kms)[1])
         stale.eventually("it sends the caller away", is_sent_away)
         with fails(UNAVAILABLE):
             kms.call("Put", key=b"refused", value=b"x", durability=QUORUM)
