@@ -64,13 +64,15 @@ def pair() -> Iterator[Pair]:
 def test_a_dead_odyn_is_reported(pair: Pair) -> None:
     node = pair.cluster.nodes[0]
     node.odyn.stop()
-    node.eventually("it is degraded", lambda: "odyn_unreachable" in causes(node))
-    assert 'nova_kms_degraded{cause="odyn_unreachable"} 1' in node.metrics()
-    with node.connect_known(pair.cluster.caller) as kms:
-        await_served(node, kms)
-    found = {item["id"]: item for item in json.loads(pair.ctl("doctor", "--json"))["problems"]}
-    assert "Start a replacement" in found["odyn-unreachable"]["action"]
-    node.odyn.start()
+    try:
+        node.eventually("it is degraded", lambda: "odyn_unreachable" in causes(node))
+        assert 'nova_kms_degraded{cause="odyn_unreachable"} 1' in node.metrics()
+        with node.connect_known(pair.cluster.caller) as kms:
+            await_served(node, kms)
+        found = {item["id"]: item for item in json.loads(pair.ctl("doctor", "--json"))["problems"]}
+        assert "Start a replacement" in found["odyn-unreachable"]["action"]
+    finally:
+        node.odyn.start()
     node.eventually("it has recovered", lambda: "odyn_unreachable" not in causes(node))
 
 

@@ -65,7 +65,7 @@ static void make_printable(char *text) {
 static void check_odyn(const struct state_snapshot *now, struct state_degradation *out) {
     out->applies = now->odyn_failure[0] != '\0';
     if (out->applies) {
-        SAY(out->detail, "The runtime's key service fails: %s.", now->odyn_failure);
+        SAY(out->detail, "The runtime's key service fails. %s", now->odyn_failure);
         make_printable(out->detail);
         SAY(out->fails, "The node cannot attest itself, or give the master secret to a new node. "
                         "Every call fails when its TLS credential expires.");
