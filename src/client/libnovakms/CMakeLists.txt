@@ -88,7 +88,8 @@ configure_file(novakms.pc.in novakms.pc @ONLY)
 
 install(TARGETS novakms LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
 install(FILES ${archive} DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
-install(FILES novakms.h novakms_app.h novakms_children.h novakms_generations.h novakms_keys.h novakms_usage.h
+install(FILES novakms.h novakms_app.h novakms_children.h novakms_generations.h novakms_health.h
+  novakms_keys.h novakms_usage.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT sdk)
 install(FILES ${gen}/frame.pb-c.h ${gen}/keys.pb-c.h ${gen}/kms.pb-c.h ${gen}/node.pb-c.h ${gen}/reasons.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/novakms/v1 COMPONENT sdk)

@@ -39,6 +39,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "novakms_health.h"
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -349,20 +351,6 @@ struct novakms_node {
     uint64_t version_id;
     const char *url;
     bool is_self; /* Whether this is the node that responded. */
-};
-
-/* A reason why some calls fail, or are about to, on a node that serves. */
-struct novakms_degradation {
-    const char *cause; /* "majority_lost" or "chain_stale"; later releases may add causes. */
-    const char *detail, *fails, *action; /* Sentences for people. */
-};
-
-/* An RPC server from which a node reads the chain. */
-struct novakms_chain_source {
-    const char *host;
-    const char *state;   /* "ok", "unknown", "failing", "behind" or "disagrees"; more may follow. */
-    const char *detail;  /* What is wrong, for people. */
-    uint64_t head_block; /* The newest block that it has reported, or 0. */
 };
 
 struct novakms_key_info;
