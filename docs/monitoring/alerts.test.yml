@@ -1569,7 +1569,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsChainStale",instance="a"}', value: 1 }
 
-  - name: odyn_fails_for_good_or_for_a_moment
+  - name: NovaKmsOdynUnreachable
     interval: 10s
     input_series:
       - series: 'nova_kms_serving{job="nova-kms",instance="a"}'

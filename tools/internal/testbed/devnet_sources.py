@@ -31,10 +31,10 @@ FAULTS: dict[str, dict[str, Any]] = {  # Settings of source-sim.
 }
 
 
-def make_certificate(path: pathlib.Path, *options: str) -> pathlib.Path:
-    run("openssl", "req", "-x509", "-nodes", "-days", "30", "-newkey", "ec", "-pkeyopt",
-        "ec_paramgen_curve:prime256v1", "-subj", "/CN=" + path.stem, "-out", str(path), "-keyout",
-        str(path.with_suffix(".key")), *options)
+def make_certificate(path: pathlib.Path, *options: str, is_rsa: bool = False) -> pathlib.Path:
+    key = ["rsa:2048"] if is_rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]
+    run("openssl", "req", "-x509", "-nodes", "-days", "30", "-newkey", *key, "-subj", "/CN=" + path.stem,
+        "-out", str(path), "-keyout", str(path.with_suffix(".key")), *options)
     return path
 
 
@@ -54,7 +54,8 @@ def prepare(ca: pathlib.Path, number: int, upstream: str) -> list[str]:
     certificate = make_certificate(
         ca.with_name("source-%d.pem" % number), "-CA", str(ca), "-CAkey", str(ca.with_suffix(".key")),
         "-addext", "basicConstraints=critical,CA:FALSE",
-        "-addext", "subjectAltName=IP:%s,DNS:%s" % (host, host_name(number)))
+        "-addext", "subjectAltName=IP:%s,DNS:%s" % (host, host_name(number)),
+        is_rsa=number == 2)  # Providers use both kinds of key.
     return [sys.executable, str(ROOT / "tools/simulators/source-sim"), "--upstream", upstream,
             "--host", host, "--style", STYLES[(number - 1) % len(STYLES)],
             "--certificate", str(certificate), "--key", str(certificate.with_suffix(".key"))]
