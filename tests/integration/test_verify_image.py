@@ -6,6 +6,7 @@ import hashlib
 import json
 import lzma
 import random
+import ssl
 import stat
 import struct
 import sys
@@ -112,6 +113,8 @@ def test_chain_sources_are_shown_and_a_change_needs_a_review(custodian: Custodia
     custodian.check(status=0)
     (documents / "chain-sources.pem").write_text(root + "# ISRG Root X2 " + root.replace("MII", "MIJ"))
     assert "CA 2   NOT A PUBLIC ROOT" in custodian.check(status=3)
+    (documents / "chain-sources.pem").write_bytes(ssl.PEM_cert_to_DER_cert(root) + b"\n" + root.encode())
+    assert "CA 1   NOT A PUBLIC ROOT" in custodian.check(status=3)
 
 
 @pytest.mark.parametrize("check,change", [

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/secret.h"
+#include "base/text.h"
 #include "base/threads.h"
 #include "ethereum/sources_internal.h"
 
@@ -178,8 +179,12 @@ static RC start_source(struct sources *sources, size_t idx, struct status *why) 
 
 RC sources_init(struct sources **out, const struct sources_cfg *cfg, struct status *why) {
     *out = NULL;
-    if (cfg->list->count < SOURCES_COUNT_MIN || cfg->ca_pem.len == 0) {
-        return FAIL(why, BAD_CONFIG, "chain sources need a list and CA certificates");
+    ASSERT(cfg->list->count >= SOURCES_COUNT_MIN);
+    /* mbedTLS would read anything else as one DER certificate, which a reviewer of the file does not see. */
+    if (text_find(cfg->ca_pem, "-----BEGIN CERTIFICATE-----").len == 0 ||
+        memchr(cfg->ca_pem.ptr, 0, cfg->ca_pem.len) != NULL) {
+        return FAIL(why, BAD_CONFIG,
+                    "the chain sources' CA file must be PEM text, without binary data");
     }
     AUTO(sources_close) struct sources *sources = calloc(1, sizeof(*sources));
     ENSURE(sources != NULL, NOMEM);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "ethereum/ballot.h"
+#include "ethereum/sources.h"
 #include "test.h"
 
 #define ZEROS "00000000000000000000000000000000000000000000000000000000000000"
@@ -110,9 +111,21 @@ static void test_list(void **state) {
     assert_null(strstr(why.text, "KEY"));
 }
 
+static void test_no_certificate_hides_before_the_pem_text(void **state) {
+    (void)state;
+    const struct sources_list list = { .count = 3 };
+    const struct sources_cfg cfg = { .list = &list,
+                                     .ca_pem = SPAN_LIT("0\202\0\n-----BEGIN CERTIFICATE-----\n") };
+    struct sources *sources = NULL;
+    struct status why;
+    assert_err(sources_init(&sources, &cfg, &why), BAD_CONFIG);
+    assert_non_null(strstr(why.text, "without binary data"));
+}
+
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(rows) + TEST_ROWS(lists)] = { 0 };
-    size_t count = 0;
+    struct CMUnitTest tests[TEST_ROWS(rows) + TEST_ROWS(lists) + 1] = { cmocka_unit_test(
+        test_no_certificate_hides_before_the_pem_text) };
+    size_t count = TEST_LISTED(tests);
     TEST_ADD_ROWS(tests, count, test_two_responses, rows);
     TEST_ADD_ROWS(tests, count, test_list, lists);
     return cmocka_run_group_tests(tests, NULL, NULL);
