@@ -266,12 +266,16 @@ static void test_decisions_need_voters_and_authority(void **state) {
     assert_false(approval_admits(&newest, false, false));
     assert_false(approval_admits(&retired, false, true));
     assert_true(approval_admits(&retired, true, false));
+    const struct adoption_standing halted = { .is_last_in_halt = true };
+    assert_false(approval_may_decide(&halted, &set, &why));
+    assert_true(approval_admits(&halted, false, true));
+    assert_false(approval_admits(&halted, false, false));
 }
 
 /* ---- The roll ---- */
 
 static const struct approval_scope ours = { { 1 }, 1 };
-static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true, true };
+static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true, true, false };
 
 static struct wallet member(uint32_t number) {
     struct wallet wallet = { 0 };

@@ -335,6 +335,7 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     (void)state;
     rotate(&a, 1);
     a.r.fresh_until_ms = 100;
+    a.r.halted_until_ms = 200;
     assert_true(has_authority(&a, 99));
     assert_false(has_authority(&a, 100));
     append_child(2, 9); /* Of another cluster. */
@@ -347,13 +348,13 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     assert_false(has_authority(&a, 99));
     struct adoption_standing standing;
     rotation_standing(&a.r, 99, &standing);
-    assert_true(standing.is_current);
+    assert_true(standing.is_current && standing.is_last_in_halt);
     rotation_pin(&a.r, hashes[1]);
     assert_true(has_authority(&a, 99));
     append_child(4, 1);
     rotation_note_chain(&a.r, &chain);
     rotation_standing(&a.r, 99, &standing);
-    assert_false(standing.is_current || standing.has_authority);
+    assert_false(standing.is_current || standing.has_authority || standing.is_last_in_halt);
 }
 
 static void test_held_descendant_is_another_branch_with_approval(void **state) {
