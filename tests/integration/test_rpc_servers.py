@@ -53,9 +53,9 @@ def limited(call: Json, _: Json) -> int:
     return 429 if call["method"] == "eth_call" else 200
 
 
-def behind(call: Json, response: Json) -> None:
+def behind(call: Json, response: Json, age_s: int = 7200) -> None:
     if call["method"] == "eth_getBlockByNumber":
-        response["result"]["timestamp"] = hex(int(response["result"]["timestamp"], 16) - 7200)
+        response["result"]["timestamp"] = hex(int(response["result"]["timestamp"], 16) - age_s)
 
 
 def other_chain(call: Json, response: Json) -> None:
@@ -129,6 +129,16 @@ def test_backups_and_diagnosis_name_a_halt(world: World, user: FileUser, provide
         assert report["problems"][0]["id"] == "chain-halted" and len(report["instances"]) == 1
     step = user.run("recover", "--once").stdout
     assert "The chain has halted" in step and "novakmsctl backup" in step
+
+
+def test_a_server_that_is_days_behind_serves_only_diagnosis(world: World, user: FileUser, provider: Provider) -> None:
+    provider.rule = lambda call, response: behind(call, response, 2 * 86400)
+    user.change("rpc_url", provider.url)
+    owner = "--identity", world.cluster.net.dir / "owner.key"
+    user.run("nodes")
+    user.run("backup", "kms.backup", "--unproven", *owner)
+    assert "s old" in user.run("backup", "kms.backup", *owner, code=5).stderr
+    assert not (user.home / "kms.backup").exists()
 
 
 def test_an_old_block_vouches_for_no_node(world: World, user: FileUser, provider: Provider) -> None:

@@ -104,3 +104,8 @@ RC head_take(struct head_anchor *anchor, const struct head *head, struct head_in
     *as_of_mono_ms = (uint64_t)as_of_ms;
     return OK;
 }
+
+void head_forget_blocks(struct head_anchor *anchor) {
+    anchor->latest = (struct head){ 0 };
+    anchor->highest = (struct head){ 0 };
+}

@@ -64,3 +64,6 @@ struct head_instant {
  * MALFORMED if it is impossible; the anchor is then unchanged. *why has the details. */
 RC head_take(struct head_anchor *anchor, const struct head *head, struct head_instant at,
              uint64_t *as_of_mono_ms, struct status *why);
+/* Call it when the heads start to come from another server, so that one server's wrong block cannot
+ * disqualify the next. The bound stays, so an older head still has its true age. */
+void head_forget_blocks(struct head_anchor *anchor);

@@ -9,13 +9,33 @@
 
 #define URL_RULE "the URL must be http://host:port or https://host:port"
 
+/* "https://host", or "host.example/KEY" with a forgotten scheme, which is then refused. */
+static bool names_server(struct span item) {
+    return text_find(item, ":/").len > 0 || text_find(text_find(item, "."), "/").len > 0;
+}
+
+/* A URL that is a parameter's value, as in ?upstream=https://host, is meant for the first server. */
+static bool has_joined_url(struct span url) {
+    const size_t first_colon = url.len - text_find(url, ":").len;
+    size_t word_start = 0;
+    for (size_t i = first_colon + 1; i < url.len; i++) {
+        const uint8_t lower = url.ptr[i] | 0x20;
+        if (span_has_prefix((struct span){ url.ptr + i, url.len - i }, SPAN_LIT("://")) &&
+            (url.ptr[word_start] != '=' || i - word_start > strlen("=https"))) {
+            return true;
+        }
+        word_start = lower >= 'a' && lower <= 'z' ? word_start : i;
+    }
+    return false;
+}
+
 bool rpc_urls_next(struct span *list, struct span *url) {
     if (!text_next(list, url)) {
         return false;
     }
     struct span rest = *list;
     struct span more = SPAN_EMPTY;
-    while (text_next(&rest, &more) && text_find(more, ":/").len == 0) {
+    while (text_next(&rest, &more) && !names_server(more)) {
         url->len = (size_t)(more.ptr - url->ptr) + more.len;
         *list = rest;
     }
@@ -23,8 +43,7 @@ bool rpc_urls_next(struct span *list, struct span *url) {
 }
 
 RC rpc_urls_parse(struct span url, struct url_parts *out, struct status *why) {
-    const struct span colon = text_find(url, ":");
-    if (colon.len > 0 && text_find((struct span){ colon.ptr + 1, colon.len - 1 }, "://").len > 0) {
+    if (has_joined_url(url)) {
         return FAIL(why, BAD_CONFIG,
                     "a URL contains a second \"://\": separate servers with commas, or write "
                     "%%3A// if it belongs to the URL");

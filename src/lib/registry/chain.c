@@ -454,15 +454,7 @@ static RC init_rpc(struct chain *chain, const char *url, struct status *why) {
                                      .stop = chain->cfg.stop,
                                      .observer = chain->cfg.observer,
                                      .custom_errors = abi_contract_errors };
-    TRY(jsonrpc_init(&chain->rpc, &cfg, why));
-    const size_t count = jsonrpc_server_count(chain->rpc);
-    chain->anchors = calloc(count, sizeof(*chain->anchors));
-    ENSURE(chain->anchors != NULL, NOMEM);
-    for (size_t i = 0; i < count; i++) {
-        chain->anchors[i].cfg =
-            (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
-    }
-    return OK;
+    return jsonrpc_init(&chain->rpc, &cfg, why);
 }
 
 RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct status *why) {
@@ -479,6 +471,8 @@ RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct s
     chain->cfg = *cfg;
     chain->cfg.rpc_url = NULL;
     set_defaults(&chain->cfg);
+    chain->anchor.cfg =
+        (struct head_cfg){ chain->cfg.head_stall_ms, chain->cfg.head_skew_ms, CHAIN_REORG_MS };
     TRY(cfg->sources != NULL ? OK : init_rpc(chain, cfg->rpc_url, why));
     *out = chain;
     chain = NULL;
@@ -489,7 +483,6 @@ void chain_close(struct chain **chain) {
     if (*chain != NULL) {
         jsonrpc_close(&(*chain)->rpc);
         chain_members_close(*chain);
-        free((*chain)->anchors);
         free(*chain);
         *chain = NULL;
     }

@@ -90,8 +90,9 @@ struct registry_chain_cfg {
     const struct jsonrpc_observer *observer; /* As in struct jsonrpc_cfg. */
     /* If set, and no server has a fresh head, the newest of their heads is accepted and reported
      * here. Results are then dated as if they were fresh, and may hide a revocation. Only for
-     * readers that entrust nothing to the nodes that they find. */
+     * readers that entrust no secret to the nodes that they find. */
     void (*accept_old_head_cb)(uint64_t block, uint64_t age_s);
+    uint64_t old_head_s_max; /* The greatest age of such a head. 0: any. */
 };
 
 /* Creates a registry that the caller closes with registry_close; *out is NULL on error. Does not

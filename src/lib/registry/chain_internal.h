@@ -39,8 +39,7 @@ struct chain {
 
     /* chain_servers.c */
     size_t server_idx; /* The server that head came from. */
-    /* One for each server, so that one server's wrong head cannot disqualify another's. */
-    struct head_anchor *anchors;
+    struct head_anchor anchor;
     uint64_t sent_at_ms;      /* When the last batch was last sent. */
     uint64_t state_due_at_ms; /* The end of the wait for head's state, by the real clock; or 0. */
     uint64_t newest_unix_s;   /* The latest timestamp of any server's head. */

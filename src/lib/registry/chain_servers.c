@@ -80,8 +80,7 @@ RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *w
 
 RC chain_date_head(struct chain *chain, const struct head *head, struct head_instant at,
                    struct status *why) {
-    const struct rc rc =
-        head_take(&chain->anchors[chain->server_idx], head, at, &chain->as_of_mono_ms, why);
+    const struct rc rc = head_take(&chain->anchor, head, at, &chain->as_of_mono_ms, why);
     if (rc.err == E_MALFORMED || head->timestamp_unix_s < chain->newest_unix_s) {
         return rc;
     }
@@ -91,10 +90,13 @@ RC chain_date_head(struct chain *chain, const struct head *head, struct head_ins
         return rc;
     }
     const uint64_t now_unix_s = at.answered_unix_ms / 1000;
+    const uint64_t age_s =
+        now_unix_s > head->timestamp_unix_s ? now_unix_s - head->timestamp_unix_s : 0;
+    if (chain->cfg.old_head_s_max != 0 && age_s > chain->cfg.old_head_s_max) {
+        return rc;
+    }
     chain->as_of_mono_ms = at.asked_mono_ms;
-    chain->cfg.accept_old_head_cb(head->number, now_unix_s > head->timestamp_unix_s
-                                                    ? now_unix_s - head->timestamp_unix_s
-                                                    : 0);
+    chain->cfg.accept_old_head_cb(head->number, age_s);
     *why = (struct status){ 0 };
     return OK;
 }
@@ -105,6 +107,7 @@ RC chain_date_head(struct chain *chain, const struct head *head, struct head_ins
 static void change_server(struct chain *chain, size_t server_idx) {
     chain->server_idx = server_idx;
     chain->has_head = false;
+    head_forget_blocks(&chain->anchor);
     chain->single_until_ms = 0;
     chain->few_until_ms = 0;
     for (size_t i = 0; i < chain->member_count; i++) {

@@ -19,7 +19,7 @@
 #define TIMEOUT_MS_MIN 10000u
 
 /* Constant after ctl_chain_setup. */
-static bool accepts_old_head;
+static uint32_t halt_s_max;
 static uint32_t timeout_ms = CHAIN_RPC_TIMEOUT_MS;
 
 /* ---- Failed servers ---- */
@@ -76,12 +76,14 @@ bool ctl_chain_take_halt(void) {
 
 static void adjust(struct registry_chain_cfg *cfg) {
     cfg->observer = &observer;
-    cfg->accept_old_head_cb = accepts_old_head ? old_head_cb : NULL;
+    cfg->accept_old_head_cb = halt_s_max != 0 ? old_head_cb : NULL;
+    cfg->old_head_s_max = halt_s_max;
     DEFAULT(cfg->timeout_ms, timeout_ms);
 }
 
 void ctl_chain_setup(const struct ctl_options *o) {
-    accepts_old_head = o->command->works_during_halt;
+    /* A stranded node's data must be saved however long the halt lasts, and that file claims nothing. */
+    halt_s_max = o->backup.unproven ? CTL_HALT_S_ANY : o->command->halt_s_max;
     if (o->where.timeout_ms != 0) {
         timeout_ms = o->where.timeout_ms > TIMEOUT_MS_MIN ? o->where.timeout_ms : TIMEOUT_MS_MIN;
     }

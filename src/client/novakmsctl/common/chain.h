@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How a command reads the chain. All its readers, including those inside clients, share one policy: they warn
  * once of each RPC server that fails, start with a server that has not failed, and accept an old head only if the
- * command works_during_halt. Readers may run on other threads; call these functions on the main thread. */
+ * command has a halt_s_max. Readers may run on other threads; call these functions on the main thread. */
 #pragma once
 
 #include "ethereum/jsonrpc.h"

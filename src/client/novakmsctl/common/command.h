@@ -5,6 +5,11 @@
 
 #include "novakmsctl/common/options.h"
 
+/* For a command that relies on a node's word. By default no node serves through a halt this long. */
+#define CTL_HALT_S_SERVICE (3u * 3600)
+/* For a command that only describes the nodes. */
+#define CTL_HALT_S_ANY UINT32_MAX
+
 /* The headings of --help. They grant nothing: the node authorizes each call. */
 enum {
     CTL_ROLE_APPLICATION = 1,
@@ -66,9 +71,9 @@ struct ctl_command {
     ctl_call_fn call;
     enum ctl_identity_use identity;
 
-    /* Accepts an old head, which may hide that a node was revoked. So the command must send no secret, share or
-     * approval, extend no anchor, and declare nothing verified. */
-    bool works_during_halt;
+    /* How old a head the command accepts during a halt; 0: none. An old head may hide that a node was revoked, so
+     * the command must send no secret, share or approval, and extend no anchor. */
+    uint32_t halt_s_max;
     bool finds_nodes;  /* `ask` has its own rules for the options that name nodes. */
     bool is_custodian; /* --identity is an age identity, and `ask` decides the trust policy. */
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */

@@ -126,6 +126,16 @@ static void test_wrong_head_does_not_disqualify_the_next_server(void **state) {
     assert_int_equal(responder(), 2);
 }
 
+static void test_next_server_cannot_turn_back_time(void **state) {
+    (void)state;
+    assert_int_equal(responder(), 1);
+    fake_tell(fake, "eth_call", NULL, ERROR("no"));
+    second->head.timestamp_unix_s -= 3600;
+    unix_ms -= 3600000;
+    assert_int_equal(responder(), 0);
+    assert_says("3600 s old");
+}
+
 static void test_slow_server_gets_another_try(void **state) {
     (void)state;
     trouble = (struct trouble){ "eth_call", 1, 0, NULL };
@@ -198,6 +208,8 @@ static struct list_row {
     { "commas", "http://a/KEY,HTTPS://b/KEY ,\thttp://c,", 3 },
     { "comma_in_url", "http://a/?x=1,2,http://b", 2 },
     { "encoded", "http://a/?to=http%3A//b", 1 },
+    { "parameter", "http://a/?to=https://b.example/", 1 },
+    { "no_scheme", "http://a/KEY,b.example/KEY", 0 },
     { "semicolon", "http://a/KEY;http://b/KEY", 0 },
     { "one_slash", "http:/a/KEY;http://b/KEY", 0 },
     { "websocket", "http://a/KEY,wss://b/KEY", 0 },
@@ -231,6 +243,7 @@ int main(void) {
     static struct CMUnitTest tests[40] = {
         TWO_TEST(test_each_server_has_its_chain_checked),
         TWO_TEST(test_wrong_head_does_not_disqualify_the_next_server),
+        TWO_TEST(test_next_server_cannot_turn_back_time),
         TWO_TEST(test_slow_server_gets_another_try),
         TWO_TEST(test_syncing_is_optional),
         TWO_TEST(test_late_state_is_awaited_at_the_same_block),

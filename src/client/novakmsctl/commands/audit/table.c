@@ -52,7 +52,7 @@ static const struct ctl_command commands[] = {
         .options = audit_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .run = run_audit,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
 };
 

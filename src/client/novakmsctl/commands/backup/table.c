@@ -80,7 +80,7 @@ static const struct ctl_command commands[] = {
         .run = ctl_backup_run,
         .call = ctl_backup,
         .identity = CTL_IDENTITY_SIGNS,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "restore",

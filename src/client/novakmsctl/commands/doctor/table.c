@@ -115,7 +115,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
         .finds_nodes = true,
         .ask = ctl_doctor,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
     {
         .name = "upgrade",
@@ -147,7 +147,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
         .finds_nodes = true,
         .ask = ctl_doctor,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
 };
 

@@ -47,7 +47,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_whoami,
         .identity = CTL_IDENTITY_CALLS,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "identity",

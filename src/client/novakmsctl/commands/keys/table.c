@@ -246,7 +246,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_disable,
         .run = run_as_app_or_owner,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "key enable",
@@ -279,7 +279,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_show,
         .run = run_as_app_or_owner,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "key list",
@@ -294,7 +294,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .call = ctl_key_list,
         .run = run_as_app_or_owner,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "public-key",

@@ -86,7 +86,7 @@ static const struct ctl_command commands[] = {
         .example = "recovery status --json",
         .option_sets = CTL_CONNECTION_OPTIONS,
         .ask = ctl_recovery_status,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
     {
         .name = "recovery fetch",

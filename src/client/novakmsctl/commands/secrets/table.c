@@ -66,7 +66,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_secret_list,
         .identity = CTL_IDENTITY_SIGNS,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
         .name = "secret delete",

@@ -13,7 +13,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_usage,
         .identity = CTL_IDENTITY_CALLS,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
     {
         .name = "status",
@@ -24,7 +24,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_status,
         .identity = CTL_IDENTITY_MAY_CALL,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
     {
         .name = "nodes",
@@ -35,7 +35,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_members,
         .identity = CTL_IDENTITY_MAY_CALL,
-        .works_during_halt = true,
+        .halt_s_max = CTL_HALT_S_ANY,
     },
 };
 
