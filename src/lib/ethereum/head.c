@@ -53,11 +53,12 @@ static void take(struct head_anchor *anchor, const struct head *head, struct hea
     if (!anchor->has_head || bound_ms > anchor->bound_ms) {
         anchor->bound_ms = bound_ms;
     }
-    if (!anchor->has_head || head->number > anchor->highest.number) {
+    if (!anchor->has_blocks || head->number > anchor->highest.number) {
         anchor->highest = *head;
     }
     anchor->latest = *head;
     anchor->has_head = true;
+    anchor->has_blocks = true;
 }
 
 /* age_ms is measured on the monotonic clock, and wall_age_ms on the wall clock. */
@@ -86,7 +87,7 @@ RC head_take(struct head_anchor *anchor, const struct head *head, struct head_in
     *as_of_mono_ms = 0;
     *why = (struct status){ 0 };
     TRY(check_future(anchor, head, at, why));
-    if (anchor->has_head) {
+    if (anchor->has_blocks) {
         TRY(check_reorg(anchor, head, why));
         TRY(check_same(&anchor->latest, head, why));
     }
@@ -106,6 +107,5 @@ RC head_take(struct head_anchor *anchor, const struct head *head, struct head_in
 }
 
 void head_forget_blocks(struct head_anchor *anchor) {
-    anchor->latest = (struct head){ 0 };
-    anchor->highest = (struct head){ 0 };
+    anchor->has_blocks = false;
 }

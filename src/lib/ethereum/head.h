@@ -47,6 +47,7 @@ struct head_cfg {
 struct head_anchor {
     struct head_cfg cfg;
     bool has_head;
+    bool has_blocks; /* latest and highest are set. */
     struct head latest;
     struct head highest;
     int64_t bound_ms; /* The greatest T - M. */
