@@ -411,9 +411,7 @@ def call_unready(world: World) -> None:
     not_ready = [(UNAVAILABLE, "NOT_READY")]
     with world.node.connect_known(world.application) as conn:
         for name in methods(INSTANCE):
-            # A node without the master secret runs ProveSigner too, and has nothing to prove.
-            allowed = [(UNAVAILABLE, "")] if name == "KeyService/ProveSigner" else not_ready
-            world.expect(allowed, name, {}, conn)
+            world.expect(not_ready, name, {}, conn)
         for name in methods(MEMBER):
             world.expect(denied("NOT_A_MEMBER"), name, {}, conn)
     # The rest is refused, unless an operator or a custodian needs it to bring the node back.
