@@ -182,8 +182,10 @@ def test_the_ca_is_found_among_public_roots(chain: Chain, tmp_path: pathlib.Path
     assert len(roots) > 50
     with Sources(chain) as sources:
         bundle = tmp_path / "bundle.pem"
-        bundle.write_text("".join("# A comment\n" + path.read_text() for path in [*roots, sources.ca_file]))
-        with contextlib.closing(LiveNode(chain, env={**sources.env, "CHAIN_SOURCES_CA_FILE": str(bundle)})) as node:
+        bundle.write_text("".join("# A comment\n" + path.read_text()
+                                  for path in [*roots, sources.ca_file]))
+        with contextlib.closing(LiveNode(chain, env={
+                **sources.env, "CHAIN_SOURCES_CA_FILE": str(bundle)})) as node:
             for source in sources:
                 await_state(node, source, {"ok"})
             node.await_reason("is registered")

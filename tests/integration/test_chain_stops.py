@@ -17,7 +17,8 @@ def key_of(node: Any, wallet: Wallet) -> Any:
 
 def is_listed(node: Any, wallet: Wallet) -> bool:
     with node.connect() as conn:
-        return any(row.wallet.hex() == wallet.text[2:].lower() for row in conn.call("NodeService/ListNodes").nodes)
+        return any(row.wallet.hex() == wallet.text[2:].lower()
+                   for row in conn.call("NodeService/ListNodes").nodes)
 
 
 def assert_stays_refused(chain: Chain, node: Any, server: Any, wallet: Wallet) -> None:

@@ -131,7 +131,8 @@ def test_backups_and_diagnosis_name_a_halt(world: World, user: FileUser, provide
     assert "The chain has halted" in step and "novakmsctl backup" in step
 
 
-def test_a_server_that_is_days_behind_serves_only_diagnosis(world: World, user: FileUser, provider: Provider) -> None:
+def test_a_server_that_is_days_behind_serves_only_diagnosis(
+        world: World, user: FileUser, provider: Provider) -> None:
     provider.rule = lambda call, response: behind(call, response, 2 * 86400)
     user.change("rpc_url", provider.url)
     owner = "--identity", world.cluster.net.dir / "owner.key"

@@ -32,6 +32,7 @@ struct server {
 struct jsonrpc {
     struct jsonrpc_cfg cfg;
     struct http_client *http;
+    char *urls; /* The servers' URLs point into it. */
     struct server *servers;
     size_t server_count;
     size_t server_idx;
@@ -288,19 +289,21 @@ static RC init_server(struct server *server, struct span url, struct status *why
     server->is_loopback = parts.is_loopback;
     (void)text_escape(span_str(parts.host), host, sizeof(host));
     (void)snprintf(server->where, sizeof(server->where), "%s:%u", host, (unsigned)parts.port);
-    server->url = strndup((const char *)url.ptr, url.len);
-    ENSURE(server->url != NULL, NOMEM);
     return OK;
 }
 
 static RC init_servers(struct jsonrpc *rpc, struct span list, struct status *why) {
     struct span url = SPAN_EMPTY;
+    struct span rest = list;
     size_t count = 0;
     TRY(rpc_urls_check(list, &count, why));
     rpc->servers = calloc(count, sizeof(*rpc->servers));
-    ENSURE(rpc->servers != NULL, NOMEM);
+    rpc->urls = strndup((const char *)list.ptr, list.len);
+    ENSURE(rpc->servers != NULL && rpc->urls != NULL, NOMEM);
     rpc->server_count = count;
-    for (size_t i = 0; i < count && rpc_urls_next(&list, &url); i++) {
+    for (size_t i = 0; i < count && rpc_urls_next(&rest, &url); i++) {
+        rpc->servers[i].url = rpc->urls + (url.ptr - list.ptr);
+        rpc->servers[i].url[url.len] = '\0';
         TRY(init_server(&rpc->servers[i], url, why));
     }
     choose_preferred(rpc);
@@ -344,9 +347,7 @@ void jsonrpc_close(struct jsonrpc **rpc) {
         return;
     }
     http_client_close(&self->http);
-    for (size_t i = 0; i < self->server_count; i++) {
-        free(self->servers[i].url);
-    }
+    free(self->urls);
     free(self->servers);
     free(self);
     *rpc = NULL;

@@ -104,5 +104,6 @@ struct vote vote_head(const struct votes *newest, void *ctx, vote_fetch_fn *fetc
         fetch_cb(ctx, height->number, &blocks);
         winner = vote_decide(&blocks);
     }
-    return winner == NULL ? (struct vote){ 0 } : *winner;
+    const struct vote abstention = { 0 };
+    return winner == NULL ? abstention : *winner;
 }

@@ -56,7 +56,8 @@ static struct stop *stop_of(struct auth_node *node) {
 static struct stop load(struct chain_stops *stops, const struct wallet *wallet) {
     (void)pthread_mutex_lock(&stops->mutex);
     struct auth_node *node = auth_table_find(&stops->table, wallet);
-    const struct stop stop = node == NULL ? (struct stop){ 0 } : *stop_of(node);
+    const struct stop none = { 0 };
+    const struct stop stop = node == NULL ? none : *stop_of(node);
     (void)pthread_mutex_unlock(&stops->mutex);
     return stop;
 }
