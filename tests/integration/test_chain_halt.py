@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The chain halts in the middle of an approved upgrade: two nodes with different code need each other for
-a majority. tools/bench/failover has the long form."""
+"""The chain halts in the middle of an approved upgrade: two nodes with different code need each other
+for a majority. tools/bench/failover has the long form."""
 import contextlib
 import pathlib
 import subprocess
@@ -40,7 +40,8 @@ class Upgrade:
     def ctl(self, *words: object, code: int = 0) -> str:
         odyn: Any = self.cluster.nodes[0].odyn
         done = subprocess.run(
-            [program("novakmsctl"), *map(str, words), "--server", odyn.node_url, "--server-wallet", odyn.wallet],
+            [program("novakmsctl"), *map(str, words), "--server", odyn.node_url,
+             "--server-wallet", odyn.wallet],
             cwd=self.dir, text=True, capture_output=True, check=False, timeout=DEADLINE_S,
             env=plain_environment(self.cluster.host.env))
         assert done.returncode == code, done.stdout + done.stderr
@@ -58,7 +59,8 @@ def causes(node: LiveNode) -> set[str]:
 
 def await_voters(node: LiveNode, count: int) -> None:
     node.await_ready()
-    node.eventually("the voters", lambda: node.page("/status")[1]["cluster"]["seats"] == count and not causes(node))
+    node.eventually("the voters",
+                    lambda: node.page("/status")[1]["cluster"]["seats"] == count and not causes(node))
 
 
 @pytest.fixture
@@ -92,10 +94,13 @@ def test_a_halt_extends_service_and_nothing_else(chain: Chain, upgrade: Upgrade)
                 return condition()
             new.eventually(what, step)
 
+        def outlast_cached_reads() -> None:
+            expired_at = time.monotonic() + TTL_S + 3
+            work_until("all earlier reads have expired", lambda: time.monotonic() > expired_at)
+
         chain.freeze()
         work_until("the halt is reported", lambda: "chain_halted" in causes(old) & causes(new))
-        expired_at = time.monotonic() + TTL_S + 3
-        work_until("all earlier reads have expired", lambda: time.monotonic() > expired_at)
+        outlast_cached_reads()
         with old.connect_known(late) as other:
             assert derive(other) == derive(kms)
         upgrade.ctl("backup", "halt.backup", *OWNER)
@@ -104,31 +109,45 @@ def test_a_halt_extends_service_and_nothing_else(chain: Chain, upgrade: Upgrade)
         for words in ("key", "enable", "leaked", "--version", 1), ("restore", "halt.backup", "--yes"):
             assert "the chain has halted" in upgrade.ctl(*words, "--app-id", SAMPLE_APP, *OWNER, code=5)
         assert "the chain has halted" in upgrade.approve(3, code=5)
-        state = {"incarnation": b"j" * 16, "master_secret_hash": bytes(32), "unix_ms": int(time.time() * 1000),
-                 "generations_contract": bytes.fromhex(chain.generations[2:])}
+        state = {"incarnation": b"j" * 16, "master_secret_hash": bytes(32),
+                 "unix_ms": int(time.time() * 1000),
+                 "generations_contract": bytes.fromhex(str(chain.generations)[2:])}
         with old.connect_known(joiner) as peer, fails(UNAVAILABLE, "no node gets a secret"):
             peer.call("PeerService/FetchMasterSecret", state=state, nonce=bytes(32),
                       wanted_hash=bytes.fromhex(chain.secret_hash()[2:]))
 
         # The sources' heads differ while the chain catches up, and a revocation in an old block counts.
         upgrade.sources[2].set(lag_blocks=2)
+        chain.thaw(catch_up_speed=1.05)
+        outlast_cached_reads()
         with old.connect_known(late) as other:
-            chain.thaw(catch_up_speed=3)
-            chain.stop_instance(late.text)
+            chain.run(chain.apps, "stopInstance(address)", late.text)
             assert await_refusal(old, other).code == PERMISSION_DENIED
+        assert time.time() - chain.block()[1] > TTL_S and "chain_halted" in causes(old)
+        chain.thaw()
         work_until("the chain has caught up", lambda: not causes(old) | causes(new))
     upgrade.ctl("key", "enable", "leaked", "--version", 1, "--app-id", SAMPLE_APP, *OWNER)
 
 
-def test_a_host_cannot_fake_a_halt_and_a_halt_has_a_limit() -> None:
+@contextlib.contextmanager
+def halted(**settings: str) -> Iterator[tuple[LiveNode, Sources]]:
     with contextlib.closing(Chain()) as chain, Sources(chain) as sources, contextlib.closing(Cluster(
-            chain, 1, **sources.env, REGISTRY_CACHE_TTL_SECONDS="8", HEAD_STALL_SECONDS="4",
-            CHAIN_HALT_SECONDS="30")) as cluster:
-        node = cluster.nodes[0]
+            chain, 1, None, **sources.env, **settings, REGISTRY_CACHE_TTL_SECONDS="8",
+            HEAD_STALL_SECONDS="4")) as cluster:
         chain.freeze()
+        yield cluster.nodes[0], sources
+
+
+def test_a_blocked_source_prolongs_nothing() -> None:
+    with halted() as (node, sources):
         sources[0].set(dead=True)
         node.await_reason("a halt counts only if every source responds")
         sources.heal()
+        node.await_ready()
+
+
+def test_a_halt_has_a_limit() -> None:
+    with halted(CHAIN_HALT_SECONDS="6") as (node, _):
         node.await_reason("longer than CHAIN_HALT_SECONDS")
-        chain.thaw()
+        node.chain.thaw()
         node.await_ready()
