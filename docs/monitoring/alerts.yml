@@ -364,7 +364,7 @@ groups:
           severity: warning
         annotations:
           summary: "The chain source {{ $labels.source }} has contradicted the majority on {{ $labels.instance }}"
-          description: "It was outvoted. Unless the chain was reorganized, replace it."
+          description: "It was outvoted. Compare with a block explorer before you replace it: the others may have stalled."
           runbook: docs/operators/runbooks/chain-source-failed.md
       - alert: NovaKmsNoSpareChainSource
         expr: >-

@@ -100,7 +100,8 @@ def test_adopting_and_replacing_sources_changes_nothing_else(clone: Clone, sourc
 @pytest.mark.parametrize("fault,text", [
     ({"dead": True}, "cannot connect"), ({"limited": True}, "429"), ({"chain_id": 1}, "has chain 1,"),
     ({"time_shift_s": -3600}, "s old"), ({"time_shift_s": 3600}, "in the future"),
-    ({"time_shift_s": 1}, "disagrees"), ({"forked": True}, "disagrees")])
+    ({"time_shift_s": 1}, "disagrees"), ({"forked": True}, "disagrees"),
+    ({"ahead_blocks": 10000}, "no other source has its newest block")])
 def test_only_the_faulty_source_is_blamed(clone: Clone, chain: Chain, sources: Sources,
                                           fault: dict[str, Any], text: str) -> None:
     sources[0].set(**fault)
@@ -203,7 +204,8 @@ def test_doctor_and_status_show_each_source(clone: Clone, chain: Chain, sources:
         assert len(found["sources-off"]["instances"]) == len(found["no-spare-source"]["instances"]) == 1
         assert found["source-failed"]["detail"].endswith(f": {sources[1].host}.")
         assert f'nova_kms_chain_source_up{{source="{sources[1].host}"}} 0' in cluster.nodes[0].metrics()
-        status = ["status", "--server", cluster.nodes[0].odyn.node_url]
+        odyn: Any = cluster.nodes[0].odyn
+        status = ["status", "--server", odyn.node_url]
         for command in ["doctor"], status:
             assert re.search(rf"source:? +{sources[1].host}  failing.*429", ask(*command))
         assert json.loads(ask(*status, "--json"))["chain_sources"][0]["head_block"] > 0

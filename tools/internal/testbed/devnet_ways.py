@@ -43,7 +43,9 @@ def chain_access(net: Devnet, node: Node) -> dict[str, str]:
         return {"HELIOS_RPC_URL": node.get("helios_url", net.state["rpc_url"])}
     urls = ["https://%s/" % host_name(number) if "wire" in node else source.url
             for number, source in enumerate(net.sources, 1)]
-    return {"CHAIN_SOURCES": ",".join(urls), "CHAIN_SOURCES_CA_FILE": net.state["sources_ca"]}
+    # Another build may be of a release without sources.
+    older = {"HELIOS_RPC_URL": net.state["rpc_url"]} if "program" in node else {}
+    return {"CHAIN_SOURCES": ",".join(urls), "CHAIN_SOURCES_CA_FILE": net.state["sources_ca"], **older}
 
 
 def program_of(net: Devnet, node: Node) -> str:

@@ -41,16 +41,11 @@ struct probe {
 static RC read_block(struct probe *p, json_t *name, struct head *out) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     const json_t *block = NULL;
+    uint64_t base_fee_wei = 0;
     TRY(jsonrpc_batch_add(&batch, "eth_getBlockByNumber", json_pack("[o,b]", name, 0)));
     TRY(jsonrpc_send(p->rpc, &batch, &p->why));
     TRY(jsonrpc_batch_result(&batch, 0, &block, &p->why));
-    if (jsonrpc_quantity(json_object_get(block, "number"), &out->number).err != E_OK ||
-        jsonrpc_quantity(json_object_get(block, "timestamp"), &out->timestamp_unix_s).err != E_OK ||
-        jsonrpc_data_fixed(json_object_get(block, "hash"), out->hash, HEAD_HASH_BYTES).err !=
-            E_OK) {
-        return FAIL(&p->why, UNAVAILABLE, "eth_getBlockByNumber returns no valid block");
-    }
-    return OK;
+    return jsonrpc_block(block, out, &base_fee_wei, &p->why);
 }
 
 /* Reads the app id at the hash of sample->block, `count` times in one batch. */
@@ -146,6 +141,27 @@ static bool is_same(const struct sample *a, const struct sample *b) {
                       (struct span){ b->app_id.bytes, ABI_WORD_BYTES });
 }
 
+/* The samples are below the lowest head, so they do not show blocks that one source has invented. */
+static RC check_height(struct probe *p, struct probe *all, size_t count) {
+    bool has_witness = false;
+    for (size_t i = 0; i < count; i++) {
+        struct sample sample = { 0 };
+        if (&all[i] == p || all[i].rc.err != E_OK) {
+            continue;
+        }
+        has_witness = true;
+        if (all[i].head.number >= p->head.number ||
+            read_sample(&all[i], p->head.number, 1, &sample).err == E_OK) {
+            return OK;
+        }
+    }
+    if (has_witness) {
+        return FAIL(&p->why, INVALID, "no other source has its newest block, %" PRIu64,
+                    p->head.number);
+    }
+    return OK;
+}
+
 /* Blames a source unless most of those that have responded agree with it. */
 static RC check_agreement(struct probe *p, const struct probe *all, size_t count) {
     size_t same_count = 0;
@@ -188,10 +204,14 @@ bool ctl_sources_probe(const struct sources_list *list, struct span ca_pem,
     for (size_t i = 0; i < list->count; i++) {
         struct probe *p = &probes[i];
         p->rc = p->rc.err == E_OK ? check_state(p, lowest) : p->rc;
-        jsonrpc_close(&p->rpc);
     }
     for (size_t i = 0; i < list->count; i++) {
         struct probe *p = &probes[i];
+        p->rc = p->rc.err == E_OK ? check_height(p, probes, list->count) : p->rc;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        struct probe *p = &probes[i];
+        jsonrpc_close(&p->rpc);
         const struct rc rc = p->rc.err == E_OK ? check_agreement(p, probes, list->count) : p->rc;
         if (rc.err == E_OK) {
             ctl_warn("chain source %s works, at block %" PRIu64 ".", list->at[i].host,

@@ -8,6 +8,9 @@
 #define REPLACE                                                                               \
     "Fix the cause that the list of instances shows, or replace the source: run `novakmsctl " \
     "cluster init FILE --chain-sources A,B,C` in your clone, and upgrade."
+#define REVIVE                                                                                \
+    "Fix the cause that the list of instances shows now. During a halt, nodes leave service " \
+    "three minutes after any source fails, and return as soon as all sources work."
 
 static bool is_ok(const struct ctl_source *source) {
     return strcmp(source->state, "ok") == 0;
@@ -68,7 +71,9 @@ void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
     struct ctl_set set = { 0 };
     char hosts[CTL_LINE_BYTES] = "";
-    (void)ctl_check_spare_source(s, r, &holders);
+    if (!s->is_head_old) { /* A halt needs every source, and allows no upgrade. */
+        (void)ctl_check_spare_source(s, r, &holders);
+    }
     for (size_t i = 0; i < s->count; i++) {
         if (count_sources(&s->at[i], is_bad) > 0) {
             ctl_set_add(&set, i);
@@ -79,6 +84,6 @@ void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(ctl_report_add(r, TOPIC_SOURCE_FAILED, &set,
                                        "These chain sources fail, lag or disagree:%.*s.",
                                        (int)strlen(hosts) - 1, hosts),
-                        REPLACE);
+                        "%s", s->is_head_old ? REVIVE : REPLACE);
     }
 }
