@@ -1,0 +1,3 @@
+nova_module(custody
+  SOURCES custody.c
+  MODULES crypto base)

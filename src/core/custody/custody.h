@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which shares a custodian's tools save, submit and call obsolete
+ * (docs/operators/recovery.md#shares-and-generations). novakmsctl and the simulator run this code; the node does
+ * not link it. Pure, without state; any thread. All pointers are borrowed during the call.
+ *
+ * A deceived node runs accepted code, and hands out shares of an attacker's generation that is on chain. The tools
+ * cannot tell which branch is real, so they follow one line of descent, and leave a *fork* to the custodian. */
+#pragma once
+
+#include "crypto/generation.h"
+
+/* The generation that a share yields. The shares of one call have the same generation 0. */
+struct custody_share {
+    uint32_t generation;
+    const uint8_t *hash; /* GENERATION_HASH_BYTES. */
+    /* The generation's entry and its ancestors', in any order, as the issuing node has unwrapped them. An entry on
+     * chain can name any parent. Not read for generation 0. */
+    const struct generation_list *lineage;
+    bool is_on_chain; /* False while a rotation is pending, and after it was abandoned. */
+};
+
+struct custody_folder {
+    const struct custody_share *at; /* In any order. */
+    size_t count;
+};
+
+/* Returns true if `share` also yields the generation of `ancestor`, which may be its own. */
+bool custody_descends(const struct custody_share *share, const struct custody_share *ancestor);
+/* Returns true if either descends from the other. */
+bool custody_is_same_line(const struct custody_share *a, const struct custody_share *b);
+
+/* ---- Fetching ---- */
+
+/* Returns NULL if a share that a node offers may be saved. Otherwise the cluster has forked, and the result is the
+ * folder's share of the other branch. The generation that the node uses counts as on chain; a pending one does not. */
+const struct custody_share *custody_find_conflict(const struct custody_folder *folder,
+                                                  const struct custody_share *offered);
+/* Returns how many of the custodians must have a new share before the shares of its ancestors are obsolete. */
+uint32_t custody_safe_count(uint32_t threshold, uint32_t custodian_count);
+
+/* ---- Giving ---- */
+
+/* Both point into the folder. At most one is set, and neither if no share is on chain. */
+struct custody_choice {
+    const struct custody_share *share; /* The share to submit: the newest on chain. */
+    const struct custody_share *fork; /* A share on chain from which the newest does not descend. */
+};
+/* Chooses for a custodian who names a folder and no file. */
+struct custody_choice custody_choose(const struct custody_folder *folder);
+
+/* Returns true if the share is on the branch of a node whose newest generation has the hash `newest`. With approval
+ * on, any other node gets the share only if the custodian confirms that hash. `chain` has the contract's entries, and
+ * `root` is the hash of generation 0. `share` is NULL if no authentic text names its generation. */
+bool custody_may_give(const struct custody_share *share, const struct generation_list *chain,
+                      const uint8_t *root, const uint8_t *newest);
