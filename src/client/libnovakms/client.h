@@ -272,6 +272,8 @@ struct client_hooks {
     RC (*check)(struct client_call *call, ProtobufCMessage *response, struct status *why);
     /* Returns true if a node's final error is to be dropped, and the call admitted again. */
     bool (*retries)(struct client_call *call, const struct status *error);
+    /* A new connection's server has passed its screening. Must start no call. */
+    void (*connected)(struct novakms *client);
     void (*work)(struct novakms *client);  /* From the loop, after client_wake_hooks. */
     void (*close)(struct novakms *client); /* Just before the client is freed. */
 };

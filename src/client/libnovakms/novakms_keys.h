@@ -411,7 +411,8 @@ NOVAKMS_API enum novakms_code novakms_statement_read(struct novakms_span json,
 enum novakms_key_form {
     NOVAKMS_KEY_FORM_PEM = 0, /* A SubjectPublicKeyInfo. It ends with a newline. */
     NOVAKMS_KEY_FORM_JWK = 1,
-    /* SECP256K1: the Ethereum address. AGE: the recipient. Otherwise FAILED_PRECONDITION. */
+    /* SECP256K1: the Ethereum address. ED25519: the Solana address. AGE: the recipient. Otherwise
+     * FAILED_PRECONDITION. */
     NOVAKMS_KEY_FORM_ADDRESS = 2,
     NOVAKMS_KEY_FORM_STATEMENT = 3 /* The JSON for novakms_statement_read, on one line. */
 };

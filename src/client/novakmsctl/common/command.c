@@ -72,3 +72,8 @@ bool ctl_command_accepts(const struct ctl_command *c, const struct cli_option *o
     return (option->commands & (c->option_sets | CTL_OUTPUT_OPTIONS)) != 0 ||
            ctl_command_use(c, option->name) != NULL;
 }
+
+bool ctl_always(const struct ctl_options *o) {
+    (void)o;
+    return true;
+}

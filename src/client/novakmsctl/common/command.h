@@ -74,6 +74,9 @@ struct ctl_command {
     /* How old a head the command accepts during a halt; 0: none. An old head may hide that a node was revoked, so
      * the command must send no secret, share or approval, and extend no anchor. */
     uint32_t halt_s_max;
+    /* Returns true if a missing directory of anchors stops the command, as it must if the command sends a secret.
+     * NULL: only a custodian's command stops, and any other warns. */
+    bool (*needs_anchors)(const struct ctl_options *o);
     bool finds_nodes;  /* `ask` has its own rules for the options that name nodes. */
     bool is_custodian; /* --identity is an age identity, and `ask` decides the trust policy. */
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */
@@ -96,6 +99,9 @@ struct ctl_group {
 
 /* Ends with NULL. */
 extern const struct ctl_group *const ctl_groups[];
+
+/* For ctl_command.needs_anchors. */
+bool ctl_always(const struct ctl_options *o);
 
 size_t ctl_command_count(void);
 /* idx must be less than ctl_command_count(). */

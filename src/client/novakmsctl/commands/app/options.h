@@ -10,6 +10,7 @@ struct ctl_app_options {
     const char *path; /* NULL: the default. */
     bool is_new;
     const char *from;
+    const char *like;
     const char
         *current[CTL_APP_CURRENT_COUNT_MAX]; /* Lists of NAME=VERSION. Unused ones are NULL. */
     bool is_per_user;

@@ -43,4 +43,5 @@ struct ctl_keys_options {
     bool is_bare;
     bool is_listing;
     const char *name;
+    const char *user;
 };
