@@ -16,12 +16,13 @@ struct adoption_standing {
     uint8_t newest[GENERATION_HASH_BYTES];
     uint32_t generation;
     /* A recent read of the chain shows no child of it. Otherwise it may be retired, even if the owner has skipped
-     * the child. */
+     * the child. Entries that custodians have voided (rotation_declare_final) do not count. */
     bool is_current;
     /* It is current, and no other branch that the build's pin allows has a later entry. */
     bool has_authority;
     /* The chain has halted, and its last block shows no child. That only keeps admitted members admitted. */
     bool is_last_in_halt;
+    bool is_rotating; /* A successor is prepared, and not abandoned. */
 };
 
 /* Returns true if whoever knows the secret with that hash may speak for the cluster. */

@@ -67,10 +67,21 @@ bool approval_may_decide(const struct adoption_standing *standing, const struct 
         status_set(why, STATUS_UNAVAILABLE,
                    "this node cannot tell that generation %" PRIu32
                    " is the newest: KMSGenerations "
-                   "has a later entry, or cannot be read; see `novakmsctl rotate --status`",
+                   "has a later entry, or cannot be read. A skip is not enough; `novakmsctl rotate "
+                   "--status` names the next step",
                    standing->generation);
     }
     return standing->is_current;
+}
+
+/* A rotation ends the admission of other code, so its transaction would split a cluster in mid-upgrade. */
+bool approval_may_upgrade(const struct adoption_standing *standing, struct status *why) {
+    if (standing->is_rotating) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "a rotation is pending, and would split the cluster during an upgrade; finish "
+                   "it, or cancel its transaction and run `novakmsctl rotate --abandon`");
+    }
+    return !standing->is_rotating;
 }
 
 /* ---- Counting ---- */

@@ -57,6 +57,9 @@ uint64_t approval_era(const struct voter_set *set);
  * needs a read quorum, and each decision a write quorum. */
 bool approval_may_decide(const struct adoption_standing *standing, const struct voter_set *set,
                          struct status *why);
+/* Returns true if the node may record an approval, or admit code because of one. Otherwise *why is UNAVAILABLE.
+ * Withdrawals need only approval_may_decide. */
+bool approval_may_upgrade(const struct adoption_standing *standing, struct status *why);
 
 /* All decisions that a node has, and how it counts them. */
 struct approval_ledger {

@@ -32,11 +32,19 @@ bool rotation_has_pin(const struct rotation *r) {
     return descends(&r->own, rotation_report_newest(&r->own), r->pin);
 }
 
-/* Returns the hash of the chain's last entry that claims to descend from `hash`, or else `hash`. */
+/* Returns the number of entries on chain, without those that follow a final generation. */
+static size_t count_unvoided(const struct rotation *r) {
+    const bool is_final = r->chain.count == GENERATION_MAX &&
+                          generation_hash_equal(r->final, rotation_report_newest(&r->own));
+    return is_final ? rotation_newest(r) : r->chain.count;
+}
+
+/* Returns the hash of the last of those entries that claims to descend from `hash`, or else `hash`. */
 static const uint8_t *last_descendant(const struct rotation *r, const uint8_t *hash) {
     const uint8_t *descendants[GENERATION_MAX + 1] = { hash };
+    const size_t entry_count = count_unvoided(r);
     size_t count = 1;
-    for (size_t i = 0; i < r->chain.count; i++) {
+    for (size_t i = 0; i < entry_count; i++) {
         const struct generation_entry *entry = &r->chain.at[i];
         bool is_descendant = false;
         for (size_t k = 0; k < count && !is_descendant; k++) {
@@ -67,7 +75,8 @@ bool rotation_is_on_branch(const struct rotation *r, uint64_t now_ms,
 }
 
 void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out) {
-    *out = (struct adoption_standing){ .generation = rotation_newest(r) };
+    *out = (struct adoption_standing){ .generation = rotation_newest(r),
+                                       .is_rotating = rotation_pending(r) != NULL };
     memcpy(out->root, r->own.root, sizeof(out->root));
     memcpy(out->newest, rotation_report_newest(&r->own), sizeof(out->newest));
     /* The owner can append any hash, so only a secret that this node uses counts. */

@@ -154,6 +154,9 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }
+        if (ours == NULL && theirs->is_ready && rotation_is_viable(r, theirs)) {
+            r->was_ready_elsewhere[theirs->entry.number] = true;
+        }
         if (theirs->is_used && theirs->entry.number > r->heard_newest) {
             r->heard_newest = theirs->entry.number;
         }
@@ -168,8 +171,9 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
 }
 
 bool rotation_is_behind(const struct rotation *r) {
-    for (size_t number = r->served_count + 1; number <= r->chain.count; number++) {
-        if (rotation_is_missing(r, (uint32_t)number)) {
+    for (uint32_t number = 1; number <= r->chain.count; number++) {
+        if ((number > r->served_count || r->was_ready_elsewhere[number]) &&
+            rotation_is_missing(r, number)) {
             return true;
         }
     }
@@ -284,6 +288,43 @@ RC rotation_skip(struct rotation *r, uint32_t number,
         return FAIL(why, NOT_FOUND, "the confirmed chain has no entry %u with that hash", number);
     }
     r->own.is_skipped[number] = true;
+    rotation_settle(r);
+    return OK;
+}
+
+/* ---- The custodians' declaration ---- */
+
+/* Custodians name the generation that stays, not the entries that are void. Their word is therefore of no use on a
+ * node that an attacker keeps on a retired generation, or has led onto another branch. */
+RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                        struct status *why) {
+    const uint32_t newest = rotation_newest(r);
+    if (r->chain.count < GENERATION_MAX) {
+        return FAIL(why, INVALID,
+                    "KMSGenerations is not full; skip a wrong entry, and complete a rotation");
+    }
+    if (!generation_hash_equal(hash, rotation_report_newest(&r->own))) {
+        return FAIL(why, INVALID,
+                    "this node's newest generation, %u, has another hash; check your record, and "
+                    "replace the node if the record is right",
+                    newest);
+    }
+    if (r->heard_newest > newest || rotation_pending(r) != NULL || !rotation_has_pin(r)) {
+        return FAIL(why, INVALID,
+                    "a generation after %u is pending, pinned, or used by a member; this node must "
+                    "switch to it first",
+                    newest);
+    }
+    return OK;
+}
+
+RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                          struct status *why) {
+    TRY(rotation_check_final(r, hash, why));
+    memcpy(r->final, hash, sizeof(r->final));
+    for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
+        r->own.is_skipped[number] = r->own.is_skipped[number] || rotation_is_missing(r, number);
+    }
     rotation_settle(r);
     return OK;
 }

@@ -17,6 +17,8 @@
  *  - A node may serve only when it is *complete*: at some time nothing was missing, or it held everything
  *    that a complete member used. Old shares alone therefore never start a cluster that has rotated. Only
  *    the owner can declare an entry skipped. A node is never complete without its pinned generation.
+ *  - No rotation can follow a wrong entry in a full contract. A threshold of custodians may then declare the
+ *    node's newest generation *final*, which voids all later entries. Members do not pass that on.
  *
  * The caller serializes all calls. The state uses no heap and contains no secret. It has about 28 KiB,
  * and a report 15 KiB, so keep both off the stack. */
@@ -74,9 +76,12 @@ struct rotation {
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
     uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
+    /* By number: a member has reported a ready generation that this node lacked. */
+    bool was_ready_elsewhere[GENERATION_MAX + 1];
+    uint8_t final[GENERATION_HASH_BYTES]; /* From rotation_declare_final; zero: none. */
     /* The driver sets the rest. */
     bool requires_approval;   /* The build does. Set it before any event. */
-    size_t served_count;      /* chain.count when the node was last able to serve. */
+    size_t served_count;      /* chain.count when the node last served with a majority. */
     uint64_t fresh_until_ms;  /* Monotonic: `chain` counts as a recent read until then. */
     uint64_t halted_until_ms; /* The same for a read during a halt, which gives no authority. */
     /* A generation in use that a threshold of custodians has declared genuine, or 0. */
@@ -147,6 +152,17 @@ RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HAS
 RC rotation_skip(struct rotation *r, uint32_t number,
                  const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why);
 
+/* ---- The custodians' declaration. Errors set *why. ---- */
+
+/* Checks that the generation with that hash can be declared final. INVALID: the contract is not full, the hash is
+ * not that of the newest generation in use, or the node knows a later generation to be real. */
+RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                        struct status *why);
+/* Skips and voids all later entries, for as long as that generation is the newest in use. Call it only when a
+ * threshold of custodians has named the hash to this node. Fails like rotation_check_final. */
+RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                          struct status *why);
+
 /* ---- Queries. Results are borrowed until the next change. ---- */
 
 /* Returns the newest generation in use; 0 is the root. */
@@ -192,6 +208,6 @@ void rotation_report(const struct rotation *r, struct rotation_report *out);
 const struct rotation_held *rotation_report_holds(const struct rotation_report *report,
                                                   const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the chain or a member has shown a newer generation than this node uses, and the owner has
- * not skipped it. An entry among the first served_count is no such evidence: it may be a mistake, and the
- * node has served and exported its data without it. */
+ * not skipped it. The node then exports nothing. An entry among the first served_count is taken for a mistake,
+ * because a majority has served without it, unless a member had a generation with that number ready. */
 bool rotation_is_behind(const struct rotation *r);

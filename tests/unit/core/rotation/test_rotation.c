@@ -357,6 +357,70 @@ static void test_authority_needs_a_recent_read_without_a_later_entry(void **stat
     assert_false(standing.is_current || standing.has_authority || standing.is_last_in_halt);
 }
 
+static void fill_with_children_of(size_t parent) {
+    while (chain.count < GENERATION_MAX) {
+        append_child(100 + chain.count, parent);
+    }
+    rotation_note_chain(&a.r, &chain);
+    rotation_note_chain(&b.r, &chain);
+    a.r.fresh_until_ms = b.r.fresh_until_ms = 100;
+}
+
+static void test_a_final_generation_voids_later_entries(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    append_child(2, 0);
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[1], &why).err, E_INVALID);
+    fill_with_children_of(1);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[0], &why).err, E_INVALID);
+    assert_false(has_authority(&a, 99));
+    assert_ok(rotation_declare_final(&a.r, hashes[1], &why));
+    assert_true(has_authority(&a, 99));
+    assert_false(has_authority(&a, 100));
+    assert_int_equal(rotation_first_missing(&a.r), 0);
+
+    /* It is of no use to a node on a retired generation, and a member's word does not replace it. */
+    assert_int_equal(rotation_declare_final(&b.r, hashes[1], &why).err, E_INVALID);
+    rotation_report(&a.r, &report);
+    rotation_hear(&b.r, &report);
+    assert_int_equal(rotation_declare_final(&b.r, hashes[0], &why).err, E_INVALID);
+    ask(&b, &a);
+    assert_false(has_authority(&b, 99));
+
+    /* A void entry whose secret turns up does not inherit the declaration. */
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[102]));
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_newest(&a.r), 3);
+    assert_false(has_authority(&a, 99));
+}
+
+static void test_a_generation_with_a_real_successor_is_not_final(void **state) {
+    (void)state;
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    append(&a, 1);
+    rotation_pin(&b.r, hashes[1]);
+    fill_with_children_of(0);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[0], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&b.r, hashes[0], &why).err, E_INVALID);
+}
+
+static void test_an_entry_that_a_member_had_ready_is_no_mistake(void **state) {
+    (void)state;
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    make_ready(&a, 1);
+    append(&a, 1);
+    rotation_note_chain(&b.r, &chain);
+    assert_true(rotation_is_behind(&b.r));
+    b.r.served_count = 1;
+    assert_false(rotation_is_behind(&b.r));
+    rotation_report(&a.r, &report);
+    rotation_hear(&b.r, &report);
+    assert_true(rotation_is_behind(&b.r));
+    assert_ok(rotation_skip(&b.r, 1, hashes[1], &why));
+    assert_false(rotation_is_behind(&b.r));
+}
+
 static void test_held_descendant_is_another_branch_with_approval(void **state) {
     (void)state;
     rotation_note_chain(&a.r, &chain);
@@ -513,6 +577,9 @@ int main(void) {
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
+        cmocka_unit_test_setup(test_a_final_generation_voids_later_entries, setup),
+        cmocka_unit_test_setup(test_a_generation_with_a_real_successor_is_not_final, setup),
+        cmocka_unit_test_setup(test_an_entry_that_a_member_had_ready_is_no_mistake, setup),
         cmocka_unit_test_setup(test_held_descendant_is_another_branch_with_approval, setup),
         cmocka_unit_test_setup(test_a_lost_version_may_have_a_missing_generation, setup),
         cmocka_unit_test_setup(test_recovery_accepts_the_lower_branch_last, setup),
