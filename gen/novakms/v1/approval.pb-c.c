@@ -521,7 +521,7 @@ const ProtobufCMessageDescriptor novakms__v1__custodian_approval__descriptor =
   (ProtobufCMessageInit) novakms__v1__custodian_approval__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[5] =
 {
   {
     "measurement",
@@ -571,17 +571,30 @@ static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[4
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "final_generation_hash",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Approval, final_generation_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval__field_indices_by_name[] = {
   1,   /* field[1] = approved_until_unix_s */
   3,   /* field[3] = backup_hash */
   2,   /* field[2] = custodians */
+  4,   /* field[4] = final_generation_hash */
   0,   /* field[0] = measurement */
 };
 static const ProtobufCIntRange novakms__v1__approval__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
 {
@@ -591,7 +604,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
   "Novakms__V1__Approval",
   "novakms.v1",
   sizeof(Novakms__V1__Approval),
-  4,
+  5,
   novakms__v1__approval__field_descriptors,
   novakms__v1__approval__field_indices_by_name,
   1,  novakms__v1__approval__number_ranges,
@@ -675,7 +688,7 @@ const ProtobufCMessageDescriptor novakms__v1__waiting_instance__descriptor =
   (ProtobufCMessageInit) novakms__v1__waiting_instance__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__list_approvals_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__list_approvals_request__field_descriptors[2] =
 {
   {
     "backups",
@@ -689,14 +702,27 @@ static const ProtobufCFieldDescriptor novakms__v1__list_approvals_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "final_generations",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ListApprovalsRequest, final_generations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__list_approvals_request__field_indices_by_name[] = {
   0,   /* field[0] = backups */
+  1,   /* field[1] = final_generations */
 };
 static const ProtobufCIntRange novakms__v1__list_approvals_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor novakms__v1__list_approvals_request__descriptor =
 {
@@ -706,7 +732,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_approvals_request__descriptor
   "Novakms__V1__ListApprovalsRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ListApprovalsRequest),
-  1,
+  2,
   novakms__v1__list_approvals_request__field_descriptors,
   novakms__v1__list_approvals_request__field_indices_by_name,
   1,  novakms__v1__list_approvals_request__number_ranges,
@@ -842,7 +868,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_approvals_response__descripto
   (ProtobufCMessageInit) novakms__v1__list_approvals_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[5] =
 {
   {
     "recipient",
@@ -892,9 +918,22 @@ static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "final_generation_hash",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ApprovalDecision, final_generation_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = {
   3,   /* field[3] = backup_hash */
+  4,   /* field[4] = final_generation_hash */
   1,   /* field[1] = measurement */
   0,   /* field[0] = recipient */
   2,   /* field[2] = until_unix_s */
@@ -902,7 +941,7 @@ static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = 
 static const ProtobufCIntRange novakms__v1__approval_decision__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
 {
@@ -912,7 +951,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
   "Novakms__V1__ApprovalDecision",
   "novakms.v1",
   sizeof(Novakms__V1__ApprovalDecision),
-  4,
+  5,
   novakms__v1__approval_decision__field_descriptors,
   novakms__v1__approval_decision__field_indices_by_name,
   1,  novakms__v1__approval_decision__number_ranges,

@@ -67,10 +67,14 @@ struct  Novakms__V1__Approval
    * Instead of measurement: this is the state of a backup on this node.
    */
   ProtobufCBinaryData backup_hash;
+  /*
+   * Instead of measurement: this is the state of a final generation on this node.
+   */
+  ProtobufCBinaryData final_generation_hash;
 };
 #define NOVAKMS__V1__APPROVAL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval__descriptor) \
-    , {0,NULL}, 0, 0,NULL, {0,NULL} }
+    , {0,NULL}, 0, 0,NULL, {0,NULL}, {0,NULL} }
 
 
 /*
@@ -96,10 +100,14 @@ struct  Novakms__V1__ListApprovalsRequest
    * List this node's acceptances of backups instead. Nodes up to 0.3.0 ignore this field.
    */
   protobuf_c_boolean backups;
+  /*
+   * List this node's unexpired declarations of a final generation instead. Nodes up to 0.4.0 ignore it.
+   */
+  protobuf_c_boolean final_generations;
 };
 #define NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__list_approvals_request__descriptor) \
-    , 0 }
+    , 0, 0 }
 
 
 struct  Novakms__V1__ListApprovalsResponse
@@ -154,10 +162,15 @@ struct  Novakms__V1__ApprovalDecision
    * 32 bytes, not all zero. until_unix_s must not be 0: an acceptance cannot be withdrawn.
    */
   ProtobufCBinaryData backup_hash;
+  /*
+   * Instead of either: declare that this generation is the last real one in a full KMSGenerations.
+   * Like backup_hash, except that the effect outlasts until_unix_s once a threshold has agreed.
+   */
+  ProtobufCBinaryData final_generation_hash;
 };
 #define NOVAKMS__V1__APPROVAL_DECISION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval_decision__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__GetApprovalChallengeRequest
@@ -178,6 +191,7 @@ struct  Novakms__V1__GetApprovalChallengeResponse
    *   NovaKMS:Approve:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:measurement=0xMEASUREMENT:UNTIL
    *   NovaKMS:Withdraw:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:measurement=0xMEASUREMENT
    *   NovaKMS:AcceptBackup:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:backup=0xBACKUPHASH:UNTIL
+   *   NovaKMS:DeclareFinal:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:generation=0xGENERATIONHASH:UNTIL
    * A client must send the nonce only if the line is exactly what the custodian has decided, because
    * a false node can relay the challenge of another decision.
    */
