@@ -48,8 +48,9 @@ RC rpc_urls_parse(struct span url, struct url_parts *out, struct status *why) {
                     "a URL contains a second \"://\": separate servers with commas, or write "
                     "%%3A// if it belongs to the URL");
     }
-    char *text = strndup((const char *)url.ptr, url.len);
+    char *text = calloc(1, url.len + 1);
     ENSURE(text != NULL, NOMEM);
+    memcpy(text, url.ptr, url.len);
     const struct rc rc = url_parse(text, out);
     free(text);
     return rc.err == E_MALFORMED ? FAIL(why, BAD_CONFIG, URL_RULE) : rc;
