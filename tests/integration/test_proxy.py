@@ -21,6 +21,7 @@ def pass_on(source, sink):
     with contextlib.suppress(OSError):
         while data := source.recv(1 << 16):
             sink.sendall(data)
+    with contextlib.suppress(OSError):  # After a reset too, or the sink's peer would wait for ever.
         sink.shutdown(socket.SHUT_WR)
 
 
