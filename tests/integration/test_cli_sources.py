@@ -111,6 +111,14 @@ def test_only_the_faulty_source_is_blamed(clone: Clone, chain: Chain, sources: S
     assert sources[0].host in blamed and text in blamed
 
 
+def test_the_freshest_source_is_not_blamed(clone: Clone, chain: Chain, sources: Sources) -> None:
+    first = chain.block()[0]
+    chain.pass_seconds(10)
+    for source in sources[1], sources[2]:
+        source.set(lag_blocks=chain.block()[0] - first)
+    clone.adopt(sources.urls, sources.ca_file)
+
+
 @contextlib.contextmanager
 def gateway(sources: Sources, rewrite: Callable[[Any], Any]) -> Iterator[str]:
     """Yields the list, with its first source behind a gateway that rewrites requests."""

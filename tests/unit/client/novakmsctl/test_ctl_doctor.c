@@ -143,6 +143,8 @@ CHANGE(four_of_five, set_sources(n, "oofoo"))
 CHANGE(three_of_four, set_sources(n, "ooof"))
 CHANGE(silent_source, set_sources(n, n->id == 2 ? "ouo" : "ooo"))
 CHANGE(first_list_bad, set_sources(n, n->version_id == 1 ? "oof" : "ooo"))
+CHANGE(halt_and_failure, old_head(n); set_sources(n, "oof"))
+CHANGE(own_server_lags, survey.is_head_old = true; set_sources(n, "oof"))
 CHANGE(no_spare_accepted, three_of_four(n); survey.ignores[TOPIC_NO_SPARE_SOURCE] = true)
 CHANGE(early, n->refuses_export = true)
 CHANGE(lagging, n->verdicts[TOPIC_LAG] = CTL_FAILS)
@@ -213,6 +215,8 @@ static struct row {
     { DOCTOR, "E", "1W 1W 1W", all_sources, "" },
     { DOCTOR, "E", "1W 1W 1W", four_of_five, "source-failed" },
     { DOCTOR, "E", "1W 1W 1W", three_of_four, "no-spare-source source-failed" },
+    { DOCTOR, "E", "1W 1W 1W", halt_and_failure, "chain-halted source-failed" },
+    { DOCTOR, "E", "1W 1W 1W", own_server_lags, "chain-halted no-spare-source source-failed" },
     { DOCTOR, "E", "1W 1W 1W", silent_source, "no-spare-source" },
     { TO_2, "EE", "1W 1W 1W", first_list_bad, "deploy anchor" },
     { TO_2, "EE", SIX, first_list_bad, "stop stop:1 stop:2" },

@@ -141,17 +141,27 @@ static bool is_same(const struct sample *a, const struct sample *b) {
                       (struct span){ b->app_id.bytes, ABI_WORD_BYTES });
 }
 
+/* Gives a witness that lags as much time as it lags, which check_head has bounded. */
+static bool reaches(struct probe *witness, const struct head *head) {
+    struct sample sample = { 0 };
+    if (witness->head.number >= head->number) {
+        return true;
+    }
+    if (witness->head.timestamp_unix_s < head->timestamp_unix_s) {
+        uv_sleep((unsigned)(head->timestamp_unix_s - witness->head.timestamp_unix_s) * 1000);
+    }
+    return read_sample(witness, head->number, 1, &sample).err == E_OK;
+}
+
 /* The samples are below the lowest head, so they do not show blocks that one source has invented. */
 static RC check_height(struct probe *p, struct probe *all, size_t count) {
     bool has_witness = false;
     for (size_t i = 0; i < count; i++) {
-        struct sample sample = { 0 };
         if (&all[i] == p || all[i].rc.err != E_OK) {
             continue;
         }
         has_witness = true;
-        if (all[i].head.number >= p->head.number ||
-            read_sample(&all[i], p->head.number, 1, &sample).err == E_OK) {
+        if (reaches(&all[i], &p->head)) {
             return OK;
         }
     }

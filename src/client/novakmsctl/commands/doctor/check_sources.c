@@ -67,11 +67,17 @@ static void name_bad_sources(const struct ctl_instance *node, char hosts[static 
     }
 }
 
+/* A node with a failed source cannot recognize a halt, and only reports a stale view. */
+static bool is_halted(const struct ctl_survey *s) {
+    return ctl_failing(s, TOPIC_CHAIN_HALTED).count > 0 ||
+           (s->is_head_old && ctl_failing(s, TOPIC_CHAIN_STALE).count > 0);
+}
+
 void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
     struct ctl_set set = { 0 };
     char hosts[CTL_LINE_BYTES] = "";
-    if (!s->is_head_old) { /* A halt needs every source, and allows no upgrade. */
+    if (!is_halted(s)) { /* A halt needs every source, and allows no upgrade. */
         (void)ctl_check_spare_source(s, r, &holders);
     }
     for (size_t i = 0; i < s->count; i++) {
@@ -84,6 +90,6 @@ void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(ctl_report_add(r, TOPIC_SOURCE_FAILED, &set,
                                        "These chain sources fail, lag or disagree:%.*s.",
                                        (int)strlen(hosts) - 1, hosts),
-                        "%s", s->is_head_old ? REVIVE : REPLACE);
+                        "%s", is_halted(s) ? REVIVE : REPLACE);
     }
 }
