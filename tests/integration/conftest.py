@@ -1,8 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
+import os
+
 import pytest
 
 import chain as chains
 import harness
+
+
+@pytest.fixture(scope="session", autouse=True)
+def outside_the_readmes_application(tmp_path_factory):
+    """The README writes an application file into the clone, and novakmsctl warns near one."""
+    if (harness.ROOT / "novakms.app").exists():
+        os.chdir(tmp_path_factory.mktemp("cwd"))
 
 
 @pytest.fixture(scope="module")

@@ -128,11 +128,19 @@ def test_a_bad_line_is_named(user):
         assert f"line {line} " in user.run("anchor", code=1).stderr
 
 
-def test_an_anchor_that_cannot_be_found_stops_the_command(user):
+def test_an_anchor_that_cannot_be_found_stops_a_command_with_secrets(user, world):
     user.anchor("add", code())
     path, = user.files()
     for name in "~/.novakms/anchors", "mistyped", path:
-        assert "not a directory" in user.run("status", "--anchor-dir", name, code=1).stderr
+        assert "not a directory" in user.run("put", "k", "v", "--anchor-dir", name, code=1).stderr
+        assert user.run("status", "--anchor-dir", name).stderr.count("not a directory") == 1
+    for line in ("secret set A b --app-id 1", "encrypt k", "batch put -", "anchor",
+                 "recovery fetch --out shares --identity key.txt"):
+        said = user.run(*line.split(), "--anchor-dir", "mistyped", code=1).stderr
+        assert "your anchors in mistyped cannot be read" in said
+    owner = world.cluster.net.dir / "owner.key"
+    saved = user.run("backup", "kms.backup", "--identity", owner, "--anchor-dir", "mistyped")
+    assert "no anchor applies" in saved.stderr and not (user.home / "mistyped").exists()
     assert "$HOME" in user.run("anchor", "add", code(), "--anchor-dir=~/anchors", code=1).stderr
     for name in path.name.upper(), path.name + ".txt", path.name + " (1)":
         path.rename(path.with_name(name))
@@ -141,7 +149,8 @@ def test_an_anchor_that_cannot_be_found_stops_the_command(user):
     for link in path.parent, path.parent.parent:
         link.rename(user.home / "away")
         link.symlink_to(user.home / "unmounted")
-        assert "leads nowhere" in user.run("status", code=1).stderr
+        assert "leads nowhere" in user.run("put", "k", "v", code=1).stderr
+        assert "leads nowhere" in user.run("status").stderr
         link.unlink()
         (user.home / "away").rename(link)
     user.run("status", code=4)

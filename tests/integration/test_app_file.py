@@ -12,6 +12,7 @@ import shutil
 import struct
 import subprocess
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -21,6 +22,7 @@ import pytest
 from cryptography import x509
 
 import harness
+import test_agent_parent
 from agent_process import Agent, fails
 from chain import KMS_APP, SAMPLE_APP, Chain, LiveNode, Odyn, free_port
 from devnet_chain import ADMIN_KEY
@@ -28,7 +30,7 @@ from harness import CHAIN_ID, DEADLINE_S, ROOT, Conn, Node, Wallet, eventually
 from sdk_drivers import PYTHON, shell
 from test_keys import age_encrypt
 from test_lost_data import SETTINGS, await_voters, ctl
-from test_owner import key_file
+from test_owner import key_file, run
 from test_recovery import Custodian, ask
 
 # tools/stress/rolling-upgrade --from 7e97fcb5 builds it.
@@ -541,6 +543,42 @@ def test_after_a_loss_calls_reach_the_files_keys_whatever_the_records_say(world:
             assert keys.batch("BatchDecrypt", "cards", old.card, new.card, *fresh) == [PLAIN] * 7
             assert isinstance(keys.server, Agent)
             keys.server.logged("users: its record has another type")
+
+
+def test_a_new_file_changes_no_existing_key_after_a_loss(world: World, old: Made) -> None:
+    for name, generation in ("older", 0), ("rotated", 1), ("same", 1):
+        world.direct.CreateKey(name, type="KEY_TYPE_SECP256K1", generation=generation)
+    world.direct.RotateKey("rotated", from_version=1, generation=1, confirm_reuse=True)
+    for name, status in ("older", 125), ("rotated", 125), ("same", 0):
+        options = world.options([])
+        run("app", "key", "add", name, "--type", "secp256k1", *options[:2])
+        done = test_agent_parent.run(*options, "--", "true")
+        assert (done.returncode, "app init --from" in done.stderr) == (status, status != 0), done.stderr
+    address = world.direct.GetPublicKey("same").address
+    with world.run(["same secp256k1 versions=1-2@1 current=2"]) as later:
+        assert later.GetPublicKey("same").address != address
+    rollback = test_agent_parent.run(*options, "--", "true")
+    assert rollback.returncode == 0 and "the cluster has version 2" in rollback.stderr
+    assert run("public-key", "same", "--format", "address", *options).stdout.strip() == address
+
+
+def test_a_public_key_returns_without_a_call_that_uses_it(world: World, old: Made) -> None:
+    """The key before it shows that the periodic review is not the cause."""
+    def versions() -> dict[str, int]:
+        return {key.name: key.newest_version for key in world.kms.call("KeyService/ListKeys").keys}
+
+    lines = ["idle p256 versions=1@1 current=1", "pay p256 public versions=1-2@1 current=2 retired=1"]
+    began = time.monotonic()
+    with world.run(lines) as keys:
+        keys.signer("idle")
+        address = keys.signer("pay")
+        world.lose()
+        when_served(lambda: keys.server.call("WhoAmI"))
+        is_review_far = time.monotonic() - began < 30
+        eventually("the key is published", lambda: versions().get("pay") == 2)
+        assert not is_review_far or "idle" not in versions()
+    options = world.options(lines)[:-2]  # Without an identity.
+    assert run("public-key", "pay", "--format", "hex", *options).stdout.strip() == address.hex()
 
 
 def test_agents_on_two_nodes_create_the_same_keys_at_once(world: World, old: Made) -> None:

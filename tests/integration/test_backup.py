@@ -143,7 +143,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
         permission.write_text("%s %s\n" % (until, sign(chain, shown)))
         done = ctl(node, "backup", file, "--identity", key, "--permission", permission)
         assert done.returncode == DONE, done.stderr
-        assert re.search(r"1 app, 402 records, \d+ KiB$", done.stdout), done.stdout
+        assert re.fullmatch(r".*1 app, 402 records, \d+ KiB\nhash 0x\w{64}\n", done.stdout), done.stdout
         kms.call("Put", key=b"later", value=b"lost")
     assert [path.name for path in sorted(directory.iterdir())] == ["backup", "permission"]
     return file

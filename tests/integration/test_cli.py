@@ -25,7 +25,7 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
 GROUPS = {"cluster": ["init"],
           "custodian": ["sync"],
           "app": ["init", "pin", "show", "check", "key"],
-          "app key": ["add", "rotate", "activate", "retire"],
+          "app key": ["add", "rotate", "activate", "retire", "sync"],
           "recovery": ["status", "fetch", "check", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
           "request": ["show", "sign"],

@@ -7,6 +7,7 @@ import pathlib
 import re
 import shlex
 import string
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
@@ -60,6 +61,7 @@ def test_a_new_application_never_reads_of_generations() -> None:
                          "key='cards xaes-256-gcm versions=1-2 current=1'",
                          "key='users secp256k1 per-user versions=1 current=1'"]
     assert "development only" in ctl("app check --cluster kms.cluster", OTHER)
+    assert "even only to derive keys" in text and "is valid" in ctl("app check --strict")
     assert "--app-id N" in ctl("app pin --cluster kms.cluster", USAGE)
     assert "generation" not in text + ctl(f"app pin {BIND} --signer 2={C}")
     assert entries() == ["format=1", "app_id=1001", *CLUSTER.split(), f"signer={C}",
@@ -171,6 +173,75 @@ def test_a_pin_moves_only_forward_in_its_cluster() -> None:
     assert "no node was asked" in ctl(f"app pin --signer 3={C}")
     assert set(entries()) ^ set(before) == {f"signer={A}", "signer_generation=1", f"signer={C}",
                                             "signer_generation=3"}
+
+
+def merge(main: str, branch: str, *options: str) -> bool:
+    """Runs a command on each side, and returns whether git merges the results without a conflict."""
+    for copy in "base", "branch":
+        pathlib.Path(copy).write_bytes(FILE.read_bytes())
+    ctl(f"app {main}")
+    ctl(f"app {branch} --app branch")
+    command = ["git", "merge-file", *options, FILE.name, "base", "branch"]
+    return subprocess.run(command, check=False).returncode == 0
+
+
+@pytest.mark.parametrize("has_notes", [True, False])
+@pytest.mark.parametrize("resolution", ["--quiet", "--theirs", "--union"])
+@pytest.mark.parametrize("change", ["key add z --type secp256k1", "key rotate m"])
+def test_a_merge_never_adds_to_a_retired_generation(change: str, resolution: str,
+                                                    has_notes: bool) -> None:
+    ctl(f"app init --new {BIND} --signer 0={A}")
+    ctl("app key add m --type secp256k1")
+    if not has_notes:
+        FILE.write_text("\n".join(entries()) + "\n")
+    merge(f"pin --signer 1={B}", change, resolution)
+    assert re.search("retired generation|merge conflict|repeat", ctl("app show", USAGE))
+
+
+def test_both_repairs_of_a_merge_and_a_harmless_one() -> None:
+    ctl(f"app init --new {BIND} --signer 0={A}")
+    ctl("app key add m --type age")
+    assert merge("key add a --type age", "key add x --type age")
+    assert merge(f"pin --signer 1={B}", "key add z --type age")
+    lines = FILE.read_text().splitlines(keepends=True)
+    key, note = map(int, re.findall(r"line (\d+)", ctl("app check", USAGE)))
+    for deleted, generation in (note, 0), (key, 1):
+        FILE.write_text("".join(lines[:deleted - 1] + lines[deleted:]), newline="\r\n")
+        ctl("app key add z --type age")
+        assert entries()[-1] == f"key='z age versions=1@{generation} current=1'"
+        assert not re.search(b"[^\r]\n", FILE.read_bytes())
+
+
+def test_two_deployments_share_their_declarations() -> None:
+    ctl(f"app init --new --app staging --cluster kms.cluster --app-id 7 --signer 0={A}")
+    ctl("app key add users --type secp256k1 --per-user --app staging")
+    like = f"app init --like staging --cluster kms.cluster --signer 1={B}"
+    assert "same application" in ctl(f"{like} --app-id 7", USAGE)
+    ctl(f"{like} --app-id 1001")
+    ctl("app init --like staging --app local")
+    ctl("app check --like staging --app local")
+    for change in "add a --type age", "rotate users", "activate users", "retire users --version 1":
+        ctl(f"app key {change} --app staging")
+    assert "2 problems" in ctl("app check --like staging --app local", OTHER)
+    for state in "current=1", "current=2", "current=2 retired=1":
+        steps = re.findall("  novakmsctl (.*)", ctl("app key sync --like staging"))
+        assert entries()[-2:] == ["key='a age versions=1@1 current=1'",
+                                  f"key='users secp256k1 per-user versions=1-2@1 {state}'"]
+        list(map(ctl, steps))
+    ctl("app key add a --type p256 --app local")
+    assert "never changes" in ctl("app key sync --like local", OTHER)
+
+
+@pytest.mark.parametrize("name", ["Ada's é", "a\x1b[2J'\\b", "a\nb", "a\x9b1"])
+def test_a_printed_command_has_no_control_character(name: str) -> None:
+    word, = re.findall("--type TYPE --app (.*)", ctl(f"app init --new --app {shlex.quote(name)}"))
+    assert word.isprintable()
+    assert subprocess.check_output(["bash", "-c", "printf %s " + word]).decode() == name
+
+
+def test_tabs_separate_words() -> None:
+    FILE.write_text("format=1\nderive_kdf=nova-v2\nkey='m\tage \tversions=1\tcurrent=1'\n")
+    assert "m: age" in ctl("app show")
 
 
 def test_adoption_never_guesses() -> None:
@@ -300,10 +371,12 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
             "pin --cluster", *["key rotate"] * 2, "deploy", *["key activate"] * 2, "deploy",
             *["key retire"] * 2, "deploy"]
         commands = [step for step in steps if step]
+        commands[-2:] = commands[-1], commands[-2]  # The former wallet may stay.
         while commands:
             ctl(commands.pop(0))
-            assert re.findall("(?m)^  novakmsctl (.*)", ctl(check)) == commands
-            ctl(f"{check} --strict", OTHER if commands else DONE)
+            assert re.findall("(?m)^  novakmsctl (.*)", ctl(check)) == [
+                step for step in steps if step in commands]
+            ctl(f"{check} --strict", OTHER if commands[1:] else DONE)
         assert entries()[-5:] == [
             "signer_generation=1", "derive_generation=0", "derive_kdf=nova-v2",
             "key='aws/secp256k1 secp256k1 per-user versions=1@0,2@1 current=2 retired=1'",

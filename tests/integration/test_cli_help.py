@@ -15,39 +15,41 @@ TABLE = json.loads(run("--help", "--json").stdout)["commands"]
 CLUSTER = "cluster registry kms-app-id chain-id timeout anchor-dir"
 NODES = f"{CLUSTER} server server-wallet rpc-url dev-dir measurement attestation-root"
 CALLER = f"{NODES} identity"
+USER = f"{CALLER} app user"
 SIGNING = "sign-with request submit show-text signature"
 OWNER = f"{SIGNING} app-id permission issued"
 CHECKS = f"{CLUSTER} rpc-url measurement attestation-root nodes ignore"
 # Scripts rely on these, so an option is never removed.
 OPTIONS = {
-    "derive": f"{CALLER} context format generation kdf length",
+    "derive": f"{CALLER} app context format generation kdf length",
     "put": f"{CALLER} durability file format if-version key-format only-new or-same ttl",
     "get": f"{CALLER} consistent format key-format out proven-absence",
     "delete": f"{CALLER} durability if-version key-format",
     "list": f"{CALLER} key-format limit prefix",
     "batch": f"{CALLER} consistent durability format generation kdf key-format or-same",
-    "app init": f"{NODES} app app-id signer new from kdf generation current",
+    "app init": f"{NODES} app app-id signer new like from kdf generation current",
     "app pin": f"{NODES} app app-id signer",
     "app show": "app",
-    "app check": f"{CALLER} {SIGNING} app strict permission issued",
+    "app check": f"{CALLER} {SIGNING} app like strict permission issued",
     "app key add": "app type per-user public",
     "app key rotate": "app",
     "app key activate": "app version",
     "app key retire": "app version",
-    "key create": f"{CALLER} {OWNER} expected-public-key generation public type",
-    "key rotate": f"{CALLER} confirm-reuse from-version generation",
-    "key disable": f"{CALLER} {OWNER} version",
-    "key enable": f"{CALLER} {OWNER} version",
-    "key show": f"{CALLER} {OWNER}",
+    "app key sync": "app like",
+    "key create": f"{CALLER} app {OWNER} expected-public-key generation public type",
+    "key rotate": f"{CALLER} app confirm-reuse from-version generation",
+    "key disable": f"{CALLER} app {OWNER} version",
+    "key enable": f"{CALLER} app {OWNER} version",
+    "key show": f"{CALLER} app {OWNER}",
     "key list": f"{CALLER} {OWNER} listing",
-    "public-key": f"{CALLER} app-id format network schnorr script-root taproot version",
-    "verify-statement": "app-id format name signer",
-    "sign": f"{CALLER} der digest file format input-format out schnorr script-root taproot version",
-    "encrypt": f"{CALLER} associated-data associated-data-file file format input-format out",
-    "decrypt": f"{CALLER} associated-data associated-data-file file format input-format out version",
-    "rewrap": f"{CALLER} associated-data associated-data-file file format input-format out",
-    "mac": f"{CALLER} bare file format input-format out version",
-    "verify-mac": f"{CALLER} file input-format version",
+    "public-key": f"{USER} app-id format network schnorr script-root taproot version",
+    "verify-statement": "app app-id format name signer user version",
+    "sign": f"{USER} der digest file format input-format out schnorr script-root taproot version",
+    "encrypt": f"{USER} associated-data associated-data-file file format input-format out",
+    "decrypt": f"{USER} associated-data associated-data-file file format input-format out version",
+    "rewrap": f"{USER} associated-data associated-data-file file format input-format out",
+    "mac": f"{USER} bare file format input-format out version",
+    "verify-mac": f"{USER} file input-format version",
     "secret set": f"{CALLER} {OWNER} env-file file format salt skip-attestation",
     "secret list": f"{CALLER} {OWNER}",
     "secret delete": f"{CALLER} {OWNER}",
@@ -107,6 +109,11 @@ def test_help_groups_commands_by_role() -> None:
     for name, expected in (("sign", "an application"), ("secret set", "an application's owner"),
                            ("rotate", "an operator"), ("recovery give", "a custodian")):
         assert [role for role in roles if name in roles[role]] == [expected]
+
+
+def test_help_leads_to_the_application_file() -> None:
+    assert "commands for an application:\n  app init " in help_of("")
+    assert "app key rotate" in help_of("rotate") and "app key rotate" in help_of("key rotate")
 
 
 def test_help_is_about_its_own_command() -> None:

@@ -32,18 +32,20 @@ ARGUMENTS = {
     "anchor": f"add {'12' * 32} --registry 0x{'12' * 20} --kms-app-id 1",
     "app init": "--new", "app key add": "k --type age", "app key rotate": "k", "app key activate": "k",
     "app key retire": "k --version 1", "app show": "", "app pin": "", "app check": "",
+    "app key sync": "--like novakms.app",
     "mac": "hooks --file batch.json", "verify-mac": "hooks {mac} --file batch.json",
     "doctor": "", "upgrade": "1", "recover": "",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"request show", "request sign", "verify-statement", "anchor"}
 # app init is offline too, but fails when it is repeated.
-OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire"}
+OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire",
+            "app key sync", "app check"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
 NEED_A_CHAIN = {"recovery check", "custodian sync",
                 "cluster init", "approve", "verify", "recovery give", "recovery resume"}
 NEED_A_CHAIN |= {"doctor", "upgrade", "recover"}  # test_doctor.py
-NEED_A_CHAIN |= {"app pin", "app check"}  # test_cli_app.py
+NEED_A_CHAIN |= {"app pin"}  # test_cli_app.py
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:

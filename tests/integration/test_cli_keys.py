@@ -239,8 +239,18 @@ def verify(statement: dict[str, Any], *options: object) -> Any:
                "--name", statement["name"], *options, stdin=json.dumps(statement).encode())
 
 
+def base58(data: bytes) -> str:
+    number, text = int.from_bytes(data, "big"), ""
+    while number:
+        number, digit = divmod(number, 58)
+        text = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"[digit] + text
+    return "1" * (len(data) - len(data.lstrip(b"\0"))) + text
+
+
 def test_every_form_is_computed_from_the_signed_key() -> None:
     for vector in {key["type"]: key for key in VECTORS["keys"] if "statement" in key}.values():
+        if vector["type"] == "ed25519":
+            vector = {**vector, "address": base58(bytes.fromhex(vector["public_key"]))}
         forged = dict(vector["statement"], pem="forged", jwk={}, address="0x" + "66" * 20)
         for member in "pem", "jwk", "public_key", "address":
             done = verify(forged, "--format", member.replace("public_key", "hex"))

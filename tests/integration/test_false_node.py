@@ -19,7 +19,8 @@ rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
 OFFLINE = {"request show", "request sign", "cluster init", "identity", "verify-statement", "anchor"}
-OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire"}
+OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire",
+            "app key sync"}
 SURVEYS = {"doctor": "", "upgrade": "2", "recover": ""}  # They always ask all instances.
 PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
 WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}

@@ -586,14 +586,14 @@ def test_a_wallet_for_each_user(shop: Workshop, make_node: Any, tmp_path: Path) 
 
 def test_the_examples_of_taproot_and_macs(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
     taproot, macs = ("docs/developers/named-keys.md#" + section
-                     for section in ("bitcoin-taproot-and-nostr", "macs-for-webhooks-and-tokens"))
+                     for section in ("bitcoin-taproot-and-nostr", "macs"))
     run = functools.partial(run_with_file, shop, make_node(), tmp_path)
     shell("novakmsctl app init --new\n" + "".join(blocks(taproot, "sh") + blocks(macs, "sh")), tmp_path)
     (js,), (python,) = blocks(taproot, "js"), blocks(macs, "python")
     js += """import { verifyEvent } from "nostr-tools/pure";
 console.log(address.slice(0, 4), psbt.data.inputs[0].tapKeySig.length, verifyEvent(event));"""
     assert run("js", js, TXID="11" * 32) == "bc1p 64 true\n"
-    assert run("python", python + 'kms.verify_mac("hooks", "order 7 is paid", mac)') == "forged\n"
+    assert run("python", python + 'kms.verify_mac("receipts", "order 7 is paid", mac)') == "forged\n"
 
 
 def recipe(*markers: str) -> str:

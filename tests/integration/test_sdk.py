@@ -12,6 +12,7 @@ import pytest
 import harness
 from harness import BUILD, ROOT
 from sdk_drivers import first_key
+from test_agent_app import signer_of
 
 HEADERS = "".join(path.read_text() for path in ROOT.glob("src/client/libnovakms/novakms*.h"))
 
@@ -295,6 +296,21 @@ int main(int argc, char **argv) {
     CHECK(novakms_verify_mac(kms, &verify, &valid) == NOVAKMS_OK && valid->key_version == 1);
     verify.message = novakms_text("b");
     CHECK(novakms_verify_mac(kms, &verify, &invalid) == NOVAKMS_INVALID_ARGUMENT);
+
+    RESULT key = NULL;
+    struct novakms_statement statement;
+    char json[NOVAKMS_STATEMENT_TEXT_BYTES];
+    char error[NOVAKMS_TEXT_BYTES];
+    const struct novakms_key_version_args own = { .name = wallet.name };
+    struct novakms_verify_app_args expected = {
+        .path = app.path, .name = "coins", .user_id = novakms_text("ada"), .signer = argv[2],
+        .app_id = 1001 };
+    CHECK(novakms_get_public_key(kms, &own, &key) == NOVAKMS_OK);
+    CHECK(novakms_statement_write(key->statement, wallet.name, json, NULL) == NOVAKMS_OK);
+    CHECK(novakms_statement_read_app(novakms_text(json), &expected, &statement, NULL) == NOVAKMS_OK);
+    expected.user_id = novakms_text("bob");
+    CHECK(novakms_statement_read_app(novakms_text(json), &expected, &statement, error) != NOVAKMS_OK);
+    CHECK(strstr(error, "another key") != NULL && statement.public_key_len == 0);
     puts(address);
     novakms_close(&kms);
     return 0;
@@ -308,7 +324,8 @@ def test_taproot_and_macs(node, sdk, pkg_config, tmp_path):
                     "key='hooks hmac-sha256 versions=1 current=1'\n")
     program = compile_with(tmp_path, TAPROOT_AND_MACS, shared(pkg_config))
     libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
-    assert run(program, path, node.dir, LD_LIBRARY_PATH=libdir).stdout == run(
+    signer = signer_of(0, "--dev-dir", node.dir)
+    assert run(program, path, signer, node.dir, LD_LIBRARY_PATH=libdir).stdout == run(
         harness.program("novakmsctl"), "--dev-dir", node.dir, "public-key", "coins#ada",
         "--version", "1", "--taproot", "--network", "regtest", "--format", "address").stdout
 

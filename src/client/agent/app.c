@@ -2,6 +2,8 @@
 /* Drives the keeper of an application file, and reports on it (app.h). */
 #include "agent/app.h"
 
+#include <inttypes.h>
+
 #include "base/log.h"
 #include "base/text.h"
 
@@ -76,8 +78,18 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
     if (!*is_warned && note->event == KEEPER_BYPASSED) {
         LOG(WARN, "agent.key",
             "%s: its record has another type or generation than the application file, as after a "
-            "loss of data. This agent uses the file's key; clients without the file use another",
+            "loss of data. This agent uses the file's key; clients without the file use another. "
+            "If the application is older than its file, make the file with novakmsctl app init "
+            "--from",
             note->key->name);
+    } else if (!*is_warned && note->event == KEEPER_EXISTING) {
+        corrected = *note->record;
+        corrected.is_per_user = note->key->is_per_user;
+        LOG(ERROR, "agent.key",
+            "%s existed before the file declared it as new, and the file would change it. Make the "
+            "file with novakmsctl app init --from. Or delete the key's note and, with the version "
+            "in use as current, replace line %zu with: %s",
+            note->key->name, note->key->line, app_key_format(&corrected, line));
     } else if (!*is_warned) {
         app_key_correct(note->key, note->record, &corrected);
         LOG(ERROR, "agent.key",
@@ -86,7 +98,7 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
             note->key->name, note->key->line, app_key_format(&corrected, line));
     }
     *is_warned = true;
-    if (note->event == KEEPER_CONFLICT && !has_started(app)) {
+    if (note->event != KEEPER_BYPASSED && !has_started(app)) {
         atomic_store(&app->upstream->memory->has_conflict, true);
         app->decided_cb();
     }
@@ -102,12 +114,32 @@ static void warn_if_disabled(const struct agent_app *app, const struct app_key *
     }
 }
 
+static void warn_if_behind(const struct agent_app *app, const struct keeper_note *note) {
+    if (!has_started(app) && note->record->newest_version > note->key->newest_version) {
+        LOG(WARN, "agent.key",
+            "%s: the cluster has version %" PRIu32
+            ", but the application file uses version %" PRIu32
+            ". Unless this image is a rollback, make the file with novakmsctl app init --from",
+            note->key->name, note->record->newest_version, note->key->current_version);
+    }
+}
+
+/* A file without notes cannot show whether a version of a retired generation is intended. */
+static void note_change(const struct agent_app *app, const struct keeper_note *note) {
+    const bool is_retired =
+        app_key_generation(note->key, note->key->newest_version) < file_of(app)->signer_generation;
+    log_line(has_started(app) || is_retired ? LOG_WARN : LOG_INFO, "agent.key", "%s: %s%s",
+             note->key->name, note->text,
+             is_retired ? ", in a retired generation; see novakmsctl app check" : "");
+}
+
 void agent_app_note(void *ctx, const struct keeper_note *note) {
     struct agent_app *app = ctx;
     char line[STATUS_TEXT_BYTES];
     switch (note->event) {
     case KEEPER_CHECKED:
         warn_if_disabled(app, note->key);
+        warn_if_behind(app, note);
         app->has_conflict[note->key - file_of(app)->keys] = false;
         if (has_started(app)) {
             app->failure.text[0] = '\0'; /* A later outage is logged again. */
@@ -115,8 +147,7 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
         start_if_complete(app);
         break;
     case KEEPER_CHANGED:
-        log_line(has_started(app) ? LOG_WARN : LOG_INFO, "agent.key", "%s: %s", note->key->name,
-                 note->text);
+        note_change(app, note);
         break;
     case KEEPER_FAILED:
         if (strcmp(note->text, app->failure.text) != 0) {
@@ -127,6 +158,7 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
         break;
     case KEEPER_BYPASSED:
     case KEEPER_CONFLICT:
+    case KEEPER_EXISTING:
         note_contradiction(app, note);
         break;
     }

@@ -86,11 +86,11 @@ static const char *const field_names[FIELD_COUNT] = {
     [BYPASS_CHECK] = "BypassPolicyLockoutSafetyCheck",
 };
 
-/* These fields are accepted only with AWS's default, in JSON. Nothing could store a description or a tag, and an
- * application that finds its keys by them would lose its wallets. */
+/* These fields are accepted only with AWS's default, in JSON. Nothing could store a tag, and an application that finds
+ * its keys by tags would lose its wallets. */
 static const char *const only_values[FIELD_COUNT] = {
-    [DRY_RUN] = "false",      [DESCRIPTION] = "\"\"",   [TAGS] = "[]",
-    [ORIGIN] = "\"AWS_KMS\"", [MULTI_REGION] = "false", [BYPASS_CHECK] = "false",
+    [DRY_RUN] = "false",      [TAGS] = "[]", [ORIGIN] = "\"AWS_KMS\"", [MULTI_REGION] = "false",
+    [BYPASS_CHECK] = "false",
 };
 
 /* The fields that name a key, and how it encrypts. ReEncrypt has two such sets. */
@@ -349,6 +349,10 @@ static RC read_random(const struct parser *p) {
 static RC read_create(const struct parser *p) {
     struct span name = SPAN_LIT(AWS_SYMMETRIC);
     struct span usage = SPAN_LIT("ENCRYPT_DECRYPT");
+    /* It is dropped. Nothing lists created keys, so no application can depend on finding a key by it. */
+    if (has(p, DESCRIPTION) && p->fields[DESCRIPTION].kind != SECRET_JSON_STRING) {
+        return AWS_FAIL(p->error, "Validation", "Description must be a string");
+    }
     if (has(p, KEY_SPEC) && has(p, OLD_KEY_SPEC)) {
         return AWS_FAIL(p->error, "Validation", "pass either KeySpec or CustomerMasterKeySpec");
     }

@@ -1,5 +1,6 @@
 nova_module(libnovakms
-  SOURCES app_file.c app_key.c call.c client.c connect.c credential.c defaults.c dev.c guard.c idempotency.c
+  SOURCES address.c app_file.c app_key.c app_notes.c app_statement.c
+          call.c client.c connect.c credential.c defaults.c dev.c guard.c idempotency.c
           identity.c keeper.c key_ops.c members.c older.c ops.c order.c pin.c policy.c proxy.c raw.c result.c screen.c
           servers.c standby.c start.c statement.c trust.c users.c
   MODULES base crypto attestation formats odyn identity net registry rpc wire
@@ -15,14 +16,16 @@ endif()
 set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
-# The names after the marker are new since release 0.3.0. A program that uses them refuses to start
-# with an older library.
-list(FIND names "# NOVAKMS_3" marker_idx)
-list(SUBLIST names ${marker_idx} -1 added)
-list(POP_FRONT added)
-list(SUBLIST names 0 ${marker_idx} names)
+# The names after the marker NOVAKMS_N are new since release 0.N.0. A program that uses them refuses
+# to start with an older library.
+foreach(version 4 3)
+  list(FIND names "# NOVAKMS_${version}" marker_idx)
+  list(SUBLIST names ${marker_idx} -1 added)
+  list(POP_FRONT added)
+  list(JOIN added ";\n    " added_${version})
+  list(SUBLIST names 0 ${marker_idx} names)
+endforeach()
 list(JOIN names ";\n    " names)
-list(JOIN added ";\n    " added)
 # These requests have two layouts, and so two symbol versions (stubs_former.h).
 foreach(request derive rotate_key encrypt rewrap generate_data_key batch_cipher)
   set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
@@ -33,7 +36,8 @@ file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
   "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown_derive@;\n} NOVAKMS_0;
 NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;
 NOVAKMS_3 {\n    @grown_encrypt@;\n    @grown_rewrap@;\n    @grown_generate_data_key@;\n    @grown_batch_cipher@;
-    @added@;\n} NOVAKMS_2;\n")
+    @added_3@;\n} NOVAKMS_2;
+NOVAKMS_4 {\n    @added_4@;\n} NOVAKMS_3;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "formats/env_settings.h"
+#include "libnovakms/app_notes.h"
 
 static bool read_format(struct span value, void *field) {
     return env_read_number(value, field) && *(const uint64_t *)field == APP_FILE_FORMAT;
@@ -168,7 +169,8 @@ RC app_file_parse(struct span text, struct app_file *out, struct status *why) {
     const struct env_settings settings = { rows, APP_SETTING_COUNT, out->lines, out };
     TRY(read_entries(&entries, &settings, why));
     TRY(check_settings(&settings, why));
-    return check_keys(out, why);
+    TRY(check_keys(out, why));
+    return app_notes_read(text, out, why);
 }
 
 RC app_file_read(const char *path, struct app_file *out, struct status *why) {
@@ -209,6 +211,7 @@ void app_file_unbind(struct app_file *file) {
                                .key_count = file->key_count };
     for (size_t i = 0; i < file->key_count; i++) {
         file->keys[i].has_generations = false;
+        file->keys[i].note = (struct app_note){ 0 };
         file->keys[i].run_count = 1;
         file->keys[i].runs[0].generation = 0;
     }

@@ -42,6 +42,7 @@ struct app_file {
     uint32_t signer_generation; /* No version, and no derived key, has a later one. */
     uint32_t derive_generation;
     Novakms__V1__Kdf derive_kdf;
+    uint32_t noted_pin; /* To which novakmsctl has last moved the pin (app_notes.h), or 0. */
     size_t lines[APP_SETTING_COUNT]; /* Where each setting stands; 0: nowhere. */
     struct app_key *keys;            /* Owned. Sorted by name. */
     size_t key_count;

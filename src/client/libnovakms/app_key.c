@@ -114,9 +114,22 @@ static const char *read_attribute(struct span word, struct app_key *key) {
 }
 
 static struct span next_word(struct span *text) {
-    bool has_more = false;
-    *text = text_trim(*text);
-    return cut(text, ' ', &has_more);
+    const struct span all = text_trim(*text);
+    size_t len = 0;
+    while (len < all.len && all.ptr[len] != ' ' && all.ptr[len] != '\t') {
+        len++;
+    }
+    *text = len == 0 ? SPAN_EMPTY : (struct span){ all.ptr + len, all.len - len };
+    return (struct span){ all.ptr, len };
+}
+
+/* Such a character is often invisible, so the rule that it breaks would not explain the error. */
+static bool has_odd_character(struct span text) {
+    size_t i = 0;
+    while (i < text.len && (text.ptr[i] == '\t' || (text.ptr[i] >= ' ' && text.ptr[i] <= '~'))) {
+        i++;
+    }
+    return i < text.len;
 }
 
 static const char *read_key(struct span text, struct app_key *key) {
@@ -148,6 +161,10 @@ static const char *read_key(struct span text, struct app_key *key) {
 RC app_key_parse(struct span text, struct app_key *out, struct status *why) {
     *out = (struct app_key){ 0 };
     const char *problem = read_key(text, out);
+    if (problem != NULL && has_odd_character(text_trim(text))) {
+        problem = "the key has a character other than printable ASCII, such as a non-breaking "
+                  "space, or a typographic dash or quote; type the line again";
+    }
     return problem == NULL ? OK : FAIL(why, MALFORMED, "%s", problem);
 }
 
@@ -248,6 +265,17 @@ uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *
         }
     }
     return 0;
+}
+
+bool app_key_replaces(const struct app_key *key, const struct app_key *record,
+                      const Novakms__V1__KeyInfo *info) {
+    if (info->created_unix_ms >= key->note.added_unix_ms || key->current_version == 0) {
+        return false;
+    }
+    /* A later change may be the work of a later file, from which this image is a rollback. */
+    const bool was_rotated = info->changed_unix_ms < key->note.added_unix_ms &&
+                             record->newest_version > key->current_version;
+    return was_rotated || app_key_find_conflict(key, record, key->retired_version) != 0;
 }
 
 void app_key_correct(const struct app_key *key, const struct app_key *record, struct app_key *out) {

@@ -21,6 +21,14 @@ struct app_run {
     uint32_t generation;
 };
 
+/* What novakmsctl has noted about a key (app_notes.h). All zero: nothing. */
+struct app_note {
+    uint32_t newest_version; /* When the key last got a version, or the pin last moved. */
+    uint32_t pin;            /* The file's signer_generation at that time. */
+    uint64_t added_unix_ms;  /* When the key was declared as new to the cluster. 0: it was not. */
+    size_t line;
+};
+
 struct app_key {
     char name[NAMED_KEY_NAME_BYTES_MAX + 1];
     enum named_key_type type;
@@ -34,6 +42,7 @@ struct app_key {
     size_t run_count;
     struct app_run runs[APP_RUN_COUNT_MAX];
     size_t line; /* In its file. */
+    struct app_note note;
 };
 
 /* Parses the value of a line. MALFORMED; *why then says what is wrong, and quotes nothing. */
@@ -55,5 +64,9 @@ RC app_key_of_record(const Novakms__V1__KeyInfo *record, struct app_key *out, st
  * get any more because it has moved to a later generation. Returns 0 if there is none. */
 uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *record,
                                uint32_t ignored);
+/* Returns true if the key was declared as new, but the cluster had it already, with another type or generation or with
+ * a later version in use. No loss of data explains that. `record` is app_key_of_record of `info`. */
+bool app_key_replaces(const struct app_key *key, const struct app_key *record,
+                      const Novakms__V1__KeyInfo *info);
 /* Sets *out to the key with the record's type, visibility and versions. */
 void app_key_correct(const struct app_key *key, const struct app_key *record, struct app_key *out);

@@ -54,6 +54,16 @@ RC client_app_read(const char *path, const struct novakms_cfg *cfg, struct app_f
                       shown, other);
 }
 
+RC client_app_attach(struct novakms *client, const struct keeper_cfg *keeper) {
+    const struct app_file *file = keeper->guard.file;
+    TRY(keeper_attach(client, keeper));
+    client->screen.pin = (struct client_pin){ file->signer, file->signer_generation, file->app_id };
+    client->default_kdf = file->derive_kdf;
+    client->default_generation = file->derive_generation;
+    client->default_durability = NOVAKMS_DURABILITY_QUORUM;
+    return OK;
+}
+
 enum novakms_code client_app_open(const struct client_app_cfg *app, const struct keeper_cfg *keeper,
                                   struct novakms **out, char error[static NOVAKMS_TEXT_BYTES]) {
     const struct app_file *file = keeper->guard.file;
@@ -77,15 +87,11 @@ enum novakms_code client_app_open(const struct client_app_cfg *app, const struct
     if (code != NOVAKMS_OK) {
         return code;
     }
-    if (keeper_attach(*out, keeper).err != E_OK) {
+    if (client_app_attach(*out, keeper).err != E_OK) {
         novakms_close(out);
         text_copy("out of memory", error, NOVAKMS_TEXT_BYTES);
         return NOVAKMS_RESOURCE_EXHAUSTED;
     }
-    (*out)->screen.pin = (struct client_pin){ file->signer, file->signer_generation, file->app_id };
-    (*out)->default_kdf = file->derive_kdf;
-    (*out)->default_generation = file->derive_generation;
-    (*out)->default_durability = NOVAKMS_DURABILITY_QUORUM;
     return NOVAKMS_OK;
 }
 

@@ -23,3 +23,5 @@ RC client_app_read(const char *path, const struct novakms_cfg *cfg, struct app_f
  * succeeds. */
 enum novakms_code client_app_open(const struct client_app_cfg *app, const struct keeper_cfg *keeper,
                                   struct novakms **out, char error[static NOVAKMS_TEXT_BYTES]);
+/* Applies such a file to an open client that has made no call: its pin, guard, keeper and defaults. NOMEM. */
+RC client_app_attach(struct novakms *client, const struct keeper_cfg *keeper);

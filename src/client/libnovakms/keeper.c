@@ -19,6 +19,7 @@ enum step { DESCRIBE, CREATE, VERIFY, ROTATE };
 struct key_state {
     uint64_t passed_at_ms; /* 0: no check has passed yet, or the last has found a conflict. */
     bool is_due;
+    bool must_repeat; /* The key is public, and its last check could not be completed. */
 };
 
 struct check {
@@ -85,6 +86,7 @@ static struct client_call *find_held(const struct keeper *k, const struct app_ke
 /* failure is NULL if the check has passed. */
 static void end_check(struct keeper *k, enum keeper_event event, const struct status *failure) {
     const struct app_key *key = k->check.key;
+    state_of(k, key)->must_repeat = event == KEEPER_FAILED && key->is_public;
     if (event != KEEPER_FAILED) {
         state_of(k, key)->passed_at_ms = event == KEEPER_CHECKED ? clock_mono_ms() + 1 : 0;
     }
@@ -221,6 +223,14 @@ static void take_record(struct keeper *k, const Novakms__V1__KeyInfo *record) {
         fail_check(k, &why);
         return;
     }
+    if (app_key_replaces(k->check.key, &k->check.record, record)) {
+        status_set(&why, STATUS_FAILED_PRECONDITION,
+                   "the application file would change the existing key %s; adopt existing keys "
+                   "with novakmsctl app init --from",
+                   k->check.key->name);
+        end_check(k, KEEPER_EXISTING, &why);
+        return;
+    }
     guard_see(&k->cfg.guard.seen[k->check.key - k->cfg.guard.file->keys], record);
     compare(k);
 }
@@ -319,6 +329,19 @@ static void work_cb(struct novakms *client) {
     }
 }
 
+/* The server may have lost or restored its data. Calls repair the records that they need, but the readers of a public
+ * key ask the nodes directly, and would get a former version. */
+static void connected_cb(struct novakms *client) {
+    struct keeper *k = keeper_of(client);
+    const struct app_file *file = k->cfg.guard.file;
+    for (size_t i = 0; i < file->key_count; i++) {
+        if (file->keys[i].is_public && k->states[i].passed_at_ms != 0) {
+            k->states[i].is_due = true;
+        }
+    }
+    client_wake_hooks(client);
+}
+
 static RC admit_cb(struct client_call *call, struct status *why) {
     struct keeper *k = keeper_of(call->client);
     struct guarded *guarded = guarded_of(call);
@@ -381,6 +404,7 @@ RC keeper_attach(struct novakms *client, const struct keeper_cfg *cfg) {
                                       .admit = admit_cb,
                                       .check = check_cb,
                                       .retries = retries_cb,
+                                      .connected = connected_cb,
                                       .work = work_cb,
                                       .close = close_cb };
     k->client = client;
@@ -396,8 +420,8 @@ void keeper_review(struct novakms *client) {
     const uint64_t now_ms = clock_mono_ms();
     for (size_t i = 0; i < file->key_count; i++) {
         struct key_state *state = &k->states[i];
-        if (&file->keys[i] != k->check.key &&
-            (state->passed_at_ms == 0 || now_ms >= state->passed_at_ms + REVIEW_MS)) {
+        if (&file->keys[i] != k->check.key && (state->must_repeat || state->passed_at_ms == 0 ||
+                                               now_ms >= state->passed_at_ms + REVIEW_MS)) {
             state->is_due = true;
         }
     }

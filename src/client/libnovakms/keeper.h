@@ -13,6 +13,7 @@ enum keeper_event {
     KEEPER_BYPASSED, /* After a loss, the record names another key. Calls reach the file's key regardless. */
     KEEPER_FAILED,   /* Worth another attempt. */
     KEEPER_CONFLICT, /* The record names another key, and the file's key was never used. */
+    KEEPER_EXISTING, /* A conflict in which the key was declared as new (app_key_replaces). */
 };
 
 /* Borrowed during the callback. */
@@ -20,7 +21,7 @@ struct keeper_note {
     enum keeper_event event;
     const struct app_key *key;
     const char *text;             /* May come from a server. Empty for KEEPER_CHECKED. */
-    const struct app_key *record; /* For KEEPER_BYPASSED and KEEPER_CONFLICT. */
+    const struct app_key *record; /* Zeroed if the check has found none. */
 };
 
 struct keeper_cfg {
@@ -32,7 +33,7 @@ struct keeper_cfg {
 
 /* Puts all later calls of a client under the guard and the keeper. Call it once, before any call. NOMEM. */
 RC keeper_attach(struct novakms *client, const struct keeper_cfg *cfg);
-/* Schedules a check of each key that has not passed one in the last minute. */
+/* Schedules a check of each key that has not passed one in the last minute, or is public and has failed one since. */
 void keeper_review(struct novakms *client);
 /* Returns true if each key has passed a check, and has shown no conflict since. */
 bool keeper_has_all(const struct novakms *client);

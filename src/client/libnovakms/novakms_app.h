@@ -62,7 +62,8 @@ struct novakms_wallet {
     uint32_t version;
     uint8_t public_key[NOVAKMS_PUBLIC_KEY_BYTES_MAX];
     size_t public_key_len;
-    char address[64]; /* secp256k1: the Ethereum address. age: the recipient. Otherwise empty. */
+    /* secp256k1: the Ethereum address. ed25519: the Solana address. age: the recipient. Otherwise empty. */
+    char address[64];
 };
 
 /* Gets the current version of a user's wallet; a blocking call. For a former version, or without blocking, pass the
@@ -81,6 +82,25 @@ novakms_get_taproot_address(struct novakms *client, const struct novakms_wallet 
                             enum novakms_bitcoin_network network,
                             char address[NOVAKMS_TAPROOT_ADDRESS_BYTES],
                             char error[NOVAKMS_TEXT_BYTES]);
+
+/* What a verifier knows in advance. Never take these values from the statement. */
+struct novakms_verify_app_args {
+    const char *path; /* Of the application file. */
+    const char *name;
+    struct novakms_span user_id; /* With a NULL pointer: the key itself. */
+    uint32_t version;            /* 0: the file's current version. */
+    /* As in novakms_verify_args. NULL: the file's signer, which signs only versions of the pinned generation. */
+    const char *signer;
+    uint64_t app_id; /* 0: the file's. */
+};
+
+/* Like novakms_statement_read, but accepts only the key that an application with this file uses: its type, version and
+ * generation must be the file's. A file without a cluster needs signer and app_id. Every refusal is INVALID_ARGUMENT.
+ * Needs no client. Thread-safe. */
+NOVAKMS_API enum novakms_code novakms_statement_read_app(struct novakms_span json,
+                                                         const struct novakms_verify_app_args *args,
+                                                         struct novakms_statement *out,
+                                                         char error[NOVAKMS_TEXT_BYTES]);
 
 #ifdef __cplusplus
 }

@@ -196,16 +196,26 @@ static RC go_on(const struct client_screen *screen, struct rc rc, struct rpc_scr
     return rc;
 }
 
+/* Tells the hooks if rc admits the server, and returns rc. */
+static RC announce(void *screen, struct rc rc) {
+    struct novakms *client = (void *)((char *)screen - offsetof(struct novakms, screen));
+    if (rc.err == E_OK && client->hooks != NULL) {
+        client->hooks->connected(client);
+    }
+    return rc;
+}
+
 static RC begin(void *ctx, const struct wallet *wallet, struct rpc_screen_request *next,
                 struct status *why) {
-    return go_on(ctx, ask_document(ctx, wallet, &next->packed, why), next);
+    return announce(ctx, go_on(ctx, ask_document(ctx, wallet, &next->packed, why), next));
 }
 
 static RC on_response(void *ctx, const struct rpc_screening *got, struct rpc_screen_request *next,
                       struct status *why) {
     struct client_screen *screen = ctx;
-    return got->method == client_pin_method ? client_pin_judge(&screen->pin, got, why)
-                                            : go_on(screen, take_document(screen, got, why), next);
+    return announce(ctx, got->method == client_pin_method
+                             ? client_pin_judge(&screen->pin, got, why)
+                             : go_on(screen, take_document(screen, got, why), next));
 }
 
 const struct rpc_screen client_screen_ops = { .begin = begin, .judge = on_response };

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "crypto/generation.h"
-#include "formats/public_key.h"
+#include "libnovakms/address.h"
 #include "libnovakms/novakms_children.h"
 #include "libnovakms/novakms_generations.h"
 
@@ -126,7 +126,7 @@ static RC format(const struct novakms_statement *in, enum novakms_key_form form,
                       "The statement's name has more than 128 bytes; use novakms_statement_write.");
     }
     TRY(import(in, SPAN_LIT("unused"), &statement, why)); /* The other forms have no name. */
-    const struct rc rc = public_key_format(statement.type, public_key_of(&statement), &texts);
+    const struct rc rc = client_key_format(statement.type, public_key_of(&statement), &texts);
     ASSERT(rc.err == E_OK); /* import has checked the key. */
     switch (form) {
     case NOVAKMS_KEY_FORM_PEM:
@@ -139,7 +139,7 @@ static RC format(const struct novakms_statement *in, enum novakms_key_form form,
         text_copy(texts.address, text, NOVAKMS_STATEMENT_TEXT_BYTES);
         return text[0] != '\0' ? OK
                                : refuse(why, STATUS_FAILED_PRECONDITION,
-                                        "Only secp256k1 and age keys have an address.");
+                                        "Only secp256k1, ed25519 and age keys have an address.");
     case NOVAKMS_KEY_FORM_STATEMENT:
         return format_json(&statement, text, why);
     }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The keys and wallets of an application's users (novakms_app.h). */
 #define NOVAKMS_USE_DEFAULTS
-#include "formats/public_key.h"
 #include "formats/user_id.h"
+#include "libnovakms/address.h"
 #include "libnovakms/client.h"
 #include "libnovakms/novakms_app.h"
 
@@ -44,7 +44,7 @@ static void take_wallet(const struct novakms_result *result, struct novakms_wall
     if (result->code != NOVAKMS_OK) {
         return;
     }
-    if (public_key_format((enum named_key_type)result->key_type, key, &texts).err != E_OK) {
+    if (client_key_format((enum named_key_type)result->key_type, key, &texts).err != E_OK) {
         status_set(why, STATUS_INTERNAL, "the node's response has a malformed public key");
         return;
     }

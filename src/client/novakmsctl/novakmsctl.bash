@@ -6,9 +6,9 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch app key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
+    '') echo 'app derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
     'app') echo 'init pin show check key' ;;
-    'app key') echo 'add rotate activate retire' ;;
+    'app key') echo 'add rotate activate retire sync' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
@@ -79,6 +79,7 @@ _novakmsctl_values() {
     *' --kms-registry') echo '' ;;
     *' --length') echo '' ;;
     *' --lifetime') echo '' ;;
+    *' --like') echo 'FILE' ;;
     *' --limit') echo '' ;;
     *' --measurement') echo '' ;;
     *' --name') echo '' ;;
@@ -115,6 +116,7 @@ _novakmsctl_values() {
     *' --ttl') echo '' ;;
     *' --type') echo 'xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256' ;;
     *' --until') echo '' ;;
+    *' --user') echo '' ;;
     *' --version') echo '' ;;
     *) return 1 ;;
     esac

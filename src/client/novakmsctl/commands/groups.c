@@ -3,9 +3,9 @@
 #include "novakmsctl/commands/groups.h"
 
 const struct ctl_group *const ctl_groups[] = {
-    &ctl_kv_group,
     &ctl_app_group,
     &ctl_app_key_group,
+    &ctl_kv_group,
     &ctl_keys_group,
     &ctl_secrets_group,
     &ctl_cluster_group,

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/quote.h"
 #include "novakmsctl/signing/authorize.h"
 
 /* ---- The files ---- */
@@ -147,11 +148,15 @@ static void print_request_step(const struct ctl_authorization *a, const struct c
         printf("Nothing is done yet. Pass the contract's signature to --signature in the next "
                "step.\n");
     } else {
-        printf("Nothing is done yet. Each signer gets %s, and runs:\n\n"
-               "    novakmsctl request sign %s --sign-with 'cast wallet sign --ledger'\n\n",
-               path, path);
+        printf("Nothing is done yet. Each signer gets ");
+        ctl_print_text(stdout, path);
+        printf(", and runs:\n\n    novakmsctl request sign ");
+        ctl_print_word(stdout, path);
+        printf(" --sign-with 'cast wallet sign --ledger'\n\n");
     }
-    printf("Then repeat this command with --submit %s instead of --request.\n", path);
+    printf("Then repeat this command with --submit ");
+    ctl_print_word(stdout, path);
+    printf(" instead of --request.\n");
     if (a->salt != NULL) {
         printf("Keep %s" SALT_SUFFIX
                " to yourself. Without it, the request reveals nothing about the values.\n",

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
 
@@ -201,31 +202,42 @@ static bool has_dangling_link(char *dir) {
     return is_dangling;
 }
 
-/* Like find_directory, but fails if the user has configured a directory that is not there. Its anchors would
- * otherwise stop applying. The default directory may be absent, and --measurement replaces any anchor. */
-static bool reach_directory(const struct ctl_options *o, char dir[static PATH_MAX]) {
+static bool is_unreachable(const struct ctl_options *o, char *dir) {
     struct stat info;
+    return has_dangling_link(dir) ||
+           (o->anchor_dir != NULL && (stat(dir, &info) != 0 || !S_ISDIR(info.st_mode)));
+}
+
+/* Like find_directory, but the user may have configured a directory that is not there, whose anchors would stop
+ * applying. A command that needs them then fails; any other gets a warning, and an empty `dir`. The default directory
+ * may be absent, and --measurement replaces any anchor. */
+static bool reach_directory(const struct ctl_options *o, char dir[static PATH_MAX]) {
+    static bool has_warned = false;
+    const struct ctl_command *c = o->command;
     if (!find_directory(o, dir)) {
         return false;
     }
-    if (ctl_trust_replaces_anchor(o)) {
+    if (ctl_trust_replaces_anchor(o) || !is_unreachable(o, dir)) {
         return true;
     }
+    const char *cause = "the path of --anchor-dir or NOVAKMS_ANCHOR_DIR is not a directory";
+    const char *advice =
+        dir[0] == '~' ? TILDE_ADVICE
+                      : "Correct the path, or create the directory if you have no anchors yet.";
     if (has_dangling_link(dir)) {
-        ctl_complain("your anchors in %s cannot be read, because a link in that path leads "
-                     "nowhere. Mount its target, or give another --anchor-dir.",
-                     dir);
+        cause = "a link in that path leads nowhere";
+        advice = "Mount its target, or give another --anchor-dir.";
+    }
+    if (c->is_custodian || (c->needs_anchors != NULL && c->needs_anchors(o))) {
+        ctl_complain("your anchors in %s cannot be read, because %s. %s", dir, cause, advice);
         return false;
     }
-    if (o->anchor_dir != NULL && (stat(dir, &info) != 0 || !S_ISDIR(info.st_mode))) {
-        ctl_complain("your anchors cannot be read: %s, from --anchor-dir or NOVAKMS_ANCHOR_DIR, is "
-                     "not a directory. %s",
-                     dir,
-                     dir[0] == '~' ? TILDE_ADVICE
-                                   : "Correct the path, or create the directory if you have no "
-                                     "anchors yet.");
-        return false;
+    if (!has_warned) {
+        ctl_warn("warning: no anchor applies: %s cannot be read, because %s. %s", dir, cause,
+                 advice);
     }
+    has_warned = true;
+    dir[0] = '\0';
     return true;
 }
 

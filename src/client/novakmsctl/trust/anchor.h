@@ -35,7 +35,8 @@ size_t ctl_anchor_find(const struct ctl_anchor *anchor, const uint8_t *measureme
 bool ctl_anchor_path(const struct ctl_options *o, const struct ctl_cluster *cluster,
                      char path[static PATH_MAX]);
 /* Reads a cluster's file, without its expired entries. These are errors: a file that cannot be read, a file under
- * a similar name, and a directory that the user has named or linked and that is not there. */
+ * a similar name, and a directory that the user has named or linked and that is not there, if the command
+ * needs anchors (command.h). */
 bool ctl_anchor_read(const struct ctl_options *o, const struct ctl_cluster *cluster,
                      struct ctl_anchor *out);
 

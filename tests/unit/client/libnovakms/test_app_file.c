@@ -69,6 +69,14 @@ static struct refusal {
       KEY("a age versions=1 current=1") "key='b age versions=1 current=1'\n"
                                         "key='a p256 versions=1 current=1'",
       "line 5 repeats the key of line 3" },
+    { "non_breaking_space", KEY("a\xc2\xa0p256 versions=1 current=1"),
+      "line 3: the key has a character" },
+    { "damaged_note", BOUND "#novakms: key=a newest=x\n", "line 11 is a note" },
+    { "note_after_signer", BOUND "#novakms: pin=3\n", "line 11 is a note" },
+    { "version_after_note",
+      BOUND "#novakms: pin=2\n#novakms: key=a newest=1 pin=2 added=0\n"
+            "key='a age versions=1-2@1 current=1'",
+      "line 13 adds a version to a retired" },
     { "unbound_key", BOUND "key='a age versions=1 current=1'", "line 11: the key was added" },
     { "bound_key", KEY("a age versions=1@0 current=1"), "line 3: the key has generations" },
     { "key_after_signer", BOUND "key='a age versions=1@0,2@3 current=1'",

@@ -14,6 +14,7 @@ static const struct ctl_command commands[] = {
         .example = "anchor add \"$MEASUREMENT\" --registry \"$REGISTRY\" --kms-app-id 49",
         .option_sets = CTL_NODE_OPTIONS | CTL_CLUSTER_OPTIONS,
         .run = ctl_anchor_command,
+        .needs_anchors = ctl_always,
     },
 };
 

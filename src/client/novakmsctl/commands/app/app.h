@@ -15,6 +15,7 @@ enum ctl_exit ctl_app_key_add(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_rotate(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_activate(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_retire(const struct ctl_options *o);
+enum ctl_exit ctl_app_key_sync(const struct ctl_options *o);
 
 /* Returns what moves users to a new version, as a static clause, if the key's children are ids of the AWS port's
  * CreateKey that keep their version. Otherwise returns NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/like.h"
 #include "novakmsctl/commands/app/plan.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/commands/app/signers.h"
@@ -90,8 +91,15 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
         return CTL_OTHER;
     }
     const struct app_key *key = app_file_find(&c->doc.file, span_str(record.name));
-    if (key != NULL) {
-        c->matched_count++;
+    c->matched_count += key != NULL ? 1 : 0;
+    if (key != NULL && app_key_replaces(key, &record, info)) {
+        record.is_per_user = key->is_per_user;
+        add_problem(c, &record,
+                    "%s existed before the file declared it as new, and the file would change it. "
+                    "Make the file with novakmsctl app init --from. Or delete the key's note and, "
+                    "with the version in use as current, replace line %zu with:",
+                    key->name, key->line);
+    } else if (key != NULL) {
         compare_key(c, key, &record);
     } else if (record.current_version != 0) {
         add_problem(
@@ -160,6 +168,11 @@ static enum ctl_exit print_json(const struct check *c, const char *failure) {
 
 static void print_summary(const struct ctl_options *o, const struct check *c) {
     const struct app_file *file = &c->doc.file;
+    if (!file->is_bound) {
+        printf("cluster  none: the file is valid, but for development only, until `novakmsctl app "
+               "pin`\n");
+        return;
+    }
     printf("cluster  %s\n", c->signers.is_on_chain ? "matches the file and the chain"
                                                    : "for development; no chain was read");
     printf("signer   reported by %zu node%s%s; %s\n", c->signers.node_count,
@@ -174,6 +187,9 @@ static void print_summary(const struct ctl_options *o, const struct check *c) {
         printf(
             "records  none compared: that needs the owner's key, with --identity or --sign-with\n");
     }
+}
+
+static void print_problems(const struct check *c) {
     for (size_t i = 0; i < json_array_size(c->problems); i++) {
         const json_t *problem = json_array_get(c->problems, i);
         const char *line = json_string_value(json_object_get(problem, "line"));
@@ -207,7 +223,9 @@ static void print_plan(const struct check *c) {
         printf("  %.*s\n", (int)line.len, (const char *)line.ptr);
     }
     if (heading[0] == '\0') {
-        printf("After a leak, add --strict, so that the check fails until all steps are done.\n");
+        printf("After a leak, add --strict, so that the check fails until all steps are done. It "
+               "lets\n"
+               "a wallet keep its former versions, to which somebody may still pay.\n");
     }
     if (file->derive_generation < c->signers.newest) {
         printf("\nDerived keys stay in generation %" PRIu32
@@ -236,6 +254,7 @@ static enum ctl_exit report(const struct ctl_options *o, struct check *c) {
         code = print_json(c, count == 0 ? NULL : failure);
     } else {
         print_summary(o, c);
+        print_problems(c);
         print_plan(c);
         code = ctl_finish(CTL_DONE); /* The report precedes the error message. */
     }
@@ -247,11 +266,40 @@ static enum ctl_exit report(const struct ctl_options *o, struct check *c) {
 
 /* ---- The command ---- */
 
+/* An application keeps a former wallet to collect late payments. Any other old version lets the attacker forge what the
+ * application accepts. */
+static bool is_exposed(const struct app_key *key, uint32_t newest) {
+    const uint32_t last = ctl_plan_last_old_version(key, newest);
+    const bool is_wallet = key->type == NAMED_KEY_SECP256K1 || key->type == NAMED_KEY_ED25519 ||
+                           (key->type == NAMED_KEY_P256 && key->is_per_user);
+    return last != 0 && (!is_wallet || last >= key->current_version);
+}
+
+static enum ctl_exit compare_model(const struct ctl_options *o, struct check *c) {
+    AUTO(app_file_close) struct app_file model = { 0 };
+    const enum ctl_exit code = ctl_like_read(o, &model);
+    for (size_t i = 0; code == CTL_DONE && i < model.key_count; i++) {
+        const struct app_key *key = &model.keys[i];
+        const char *difference =
+            ctl_like_difference(app_file_find(&c->doc.file, span_str(key->name)), key);
+        if (difference != NULL) {
+            add_problem(c, NULL, "the other file's key %s %s.", key->name, difference);
+        }
+    }
+    return code;
+}
+
 static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
     const struct app_file *file = &c->doc.file;
+    /* A check that names a cluster guards a deployment, in which such a file would not start. */
+    if (!file->is_bound && o->where.rpc_url == NULL && o->where.server == NULL &&
+        o->where.registry == NULL) {
+        return CTL_DONE;
+    }
     if (!file->is_bound) {
         ctl_complain("%s is valid, but for development only. Bind it with `novakmsctl app pin "
-                     "--cluster FILE --app-id N --measurement 0x...`.",
+                     "--cluster FILE --app-id N --measurement 0x...`. Until then, run the check "
+                     "without a cluster or RPC server.",
                      c->doc.path);
         return CTL_OTHER;
     }
@@ -272,7 +320,7 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
                     file->signer_generation);
     }
     for (size_t i = 0; i < file->key_count && o->app.is_strict; i++) {
-        if (ctl_plan_last_old_version(&file->keys[i], c->signers.newest) != 0) {
+        if (is_exposed(&file->keys[i], c->signers.newest)) {
             add_problem(c, NULL, "%s has a version of a retired generation.", file->keys[i].name);
         }
     }
@@ -283,6 +331,7 @@ enum ctl_exit ctl_app_check(const struct ctl_options *o) {
     AUTO(check_close) struct check c = { .problems = json_array() };
     struct ctl_options aimed = *o;
     enum ctl_exit code = ctl_document_read(o, &c.doc);
+    code = code == CTL_DONE && o->app.like != NULL ? compare_model(o, &c) : code;
     code = code == CTL_DONE ? compare_cluster(&aimed, &c) : code;
     if (code != CTL_DONE) {
         return code;
@@ -290,7 +339,8 @@ enum ctl_exit ctl_app_check(const struct ctl_options *o) {
     /* The environment's identity is an application's. Writing a request must not hide a problem. */
     const bool is_owner =
         o->names_identity || o->where.dev_dir != NULL || ctl_has_signing_option(o);
-    if (is_owner && (!ctl_signs_later(o) || json_array_size(c.problems) == 0)) {
+    if (is_owner && c.doc.file.is_bound &&
+        (!ctl_signs_later(o) || json_array_size(c.problems) == 0)) {
         running = &c;
         code = ctl_run_call(&aimed, compare_records, CTL_IDENTITY_SIGNS);
         if (code != CTL_DONE || !c.has_records) {

@@ -8,8 +8,10 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "libnovakms/app_notes.h"
 #include "novakmsctl/common/output.h"
 
 #define FIRST_TEXT                                                                                \
@@ -133,6 +135,11 @@ enum ctl_exit ctl_document_add(struct ctl_document *doc, const struct app_key *k
     keys[idx] = *key;
     keys[idx].line = 0;
     return CTL_DONE;
+}
+
+void ctl_document_date(const struct app_file *file, struct app_key *key) {
+    key->note.added_unix_ms = clock_unix_ms();
+    app_notes_renew(file, key);
 }
 
 void ctl_document_close(struct ctl_document *doc) {
@@ -334,17 +341,62 @@ static RC render(const struct ctl_document *doc, const struct change *changes, s
     return write_span(w, rest);
 }
 
+/* Removes the notes, in place. */
+static void drop_notes(struct writer *w) {
+    struct span rest = writer_span(w);
+    for (w->len = 0; rest.len > 0;) {
+        const struct raw_line line = take_line(&rest);
+        if (!app_notes_is_note(line.content)) {
+            memmove(w->ptr + w->len, line.content.ptr, line.content.len + line.end.len);
+            w->len += line.content.len + line.end.len;
+        }
+    }
+}
+
+/* Copies a text without notes, and puts each of the file's notes above its entry. `plain` is the parsed text. */
+static RC add_notes(const struct app_file *file, const struct app_file *plain, struct span text,
+                    struct writer *w) {
+    char buffer[APP_NOTE_BYTES];
+    struct span line_end = SPAN_EMPTY; /* Of the previous line. The first line has no note. */
+    for (size_t at = 1; text.len > 0; at++) {
+        const struct raw_line line = take_line(&text);
+        const char *note = at == plain->lines[APP_SETTING_SIGNER_GENERATION]
+                               ? app_notes_format(file, NULL, buffer)
+                               : NULL;
+        for (size_t i = 0; line.content.len > 0 && i < plain->key_count; i++) {
+            note =
+                plain->keys[i].line == at ? app_notes_format(file, &file->keys[i], buffer) : note;
+        }
+        TRY(note == NULL ? OK : insert_line(w, note, line_end));
+        TRY(write_span(w, (struct span){ line.content.ptr, line.content.len + line.end.len }));
+        line_end = line.end;
+    }
+    return OK;
+}
+
+static void free_bytes(struct writer *w) {
+    free(w->ptr);
+}
+
 /* Writes the file's new bytes, and verifies that they parse. */
 static RC compose(struct ctl_document *doc, struct writer *w, struct status *why) {
     static struct change changes[APP_SETTING_COUNT + APP_KEY_COUNT_MAX];
     AUTO(app_file_close) struct app_file old = { 0 };
     AUTO(app_file_close) struct app_file parsed = { 0 };
+    AUTO(app_file_close) struct app_file plain = { 0 };
+    AUTO(free_bytes) struct writer entries = { malloc(w->bytes), 0, w->bytes };
+    if (entries.ptr == NULL) {
+        return FAIL(why, NOMEM, "out of memory");
+    }
     TRY(app_file_parse(doc->text, &old, why));
     const size_t count = find_changes(doc, &old, changes);
     const size_t mark_len = doc->is_new ? 0 : doc->bytes.len - doc->text.len;
     doc->is_changed = count > 0 || doc->is_new;
     TRY(mark_len == 0 ? OK : write_span(w, (struct span){ doc->bytes.ptr, mark_len }));
-    if (render(doc, changes, count, w).err != E_OK) {
+    const bool fits = render(doc, changes, count, &entries).err == E_OK;
+    drop_notes(&entries);
+    TRY(fits ? app_file_parse(writer_span(&entries), &plain, why) : OK);
+    if (!fits || add_notes(&doc->file, &plain, writer_span(&entries), w).err != E_OK) {
         return FAIL(why, TOO_BIG, "a file has at most %zu bytes", APP_FILE_BYTES_MAX);
     }
     return app_file_parse((struct span){ w->ptr + mark_len, w->len - mark_len }, &parsed, why);

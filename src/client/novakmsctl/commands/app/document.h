@@ -8,9 +8,7 @@
 #include <stdio.h>
 
 #include "libnovakms/app_file.h"
-#include "novakmsctl/common/options.h"
-
-#define CTL_APP_DEFAULT_PATH "novakms.app"
+#include "novakmsctl/common/as_app.h"
 
 /* A zeroed document is closed. */
 struct ctl_document {
@@ -31,6 +29,8 @@ enum ctl_exit ctl_document_edit(const struct ctl_options *o, struct ctl_document
 enum ctl_exit ctl_document_start(const struct ctl_options *o, struct ctl_document *out);
 /* Copies a key into the document, which must not have one of that name. Invalidates pointers to its keys. */
 enum ctl_exit ctl_document_add(struct ctl_document *doc, const struct app_key *key);
+/* Notes that a key of the file is new to its cluster from now on. */
+void ctl_document_date(const struct app_file *file, struct app_key *key);
 /* Writes the file atomically if it has changed and is valid. A new document never replaces a file. Call it once. */
 enum ctl_exit ctl_document_save(struct ctl_document *doc);
 void ctl_document_close(struct ctl_document *doc);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "formats/created_id.h"
+#include "libnovakms/app_notes.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/common/output.h"
@@ -108,6 +109,7 @@ static enum ctl_exit add(struct edit *e) {
     if (e->key == NULL) {
         text_copy(e->o->operands[0], key.name, sizeof(key.name));
         ASSERT(app_key_add_version(&key, file->signer_generation).err == E_OK);
+        ctl_document_date(file, &key);
         return ctl_document_add(&e->doc, &key);
     }
     if (e->key->type != key.type || e->key->is_public != key.is_public ||
@@ -148,6 +150,7 @@ static enum ctl_exit rotate(struct edit *e) {
                      NAMED_KEY_VERSION_MAX);
         return CTL_OTHER;
     }
+    app_notes_renew(&e->doc.file, e->key);
     if (e->key->current_version == 0) {
         e->key->current_version = e->key->newest_version;
     }

@@ -4,7 +4,9 @@
 
 #include "base/text.h"
 #include "formats/created_id.h"
+#include "libnovakms/app_notes.h"
 #include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/like.h"
 #include "novakmsctl/commands/app/listing.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/commands/app/signers.h"
@@ -123,6 +125,7 @@ static enum ctl_exit bind_file(const struct ctl_options *o, struct app_file *fil
         if (!file->keys[i].has_generations) {
             file->keys[i].has_generations = true;
             file->keys[i].runs[0].generation = signers->newest;
+            ctl_document_date(file, &file->keys[i]);
         }
     }
     return CTL_DONE;
@@ -161,9 +164,18 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
         ctl_app_put_command(stdout, doc, "pin --cluster FILE --app-id N --measurement 0x...");
         printf("\n");
     }
-    if (o->app.from == NULL) {
+    if (o->app.like != NULL) {
+        printf("It declares the other file's keys, but their addresses, and derived keys, are its "
+               "own.\n"
+               "Next: commit the file. To follow later changes:\n  ");
+        ctl_app_put_command(stdout, doc, "key sync");
+        ctl_app_put_option(stdout, "like", o->app.like);
+    } else if (o->app.from == NULL) {
         printf("Next: add a key, and commit the file.\n  ");
         ctl_app_put_command(stdout, doc, "key add NAME --type TYPE");
+        printf("\nIf the application already uses Nova KMS, even only to derive keys, this file "
+               "would change its\n"
+               "keys. In that case delete it, and run `novakmsctl app init --from`.");
     } else {
         printf("It has the listing's %zu key%s. Disabled versions are retired in it.\n",
                doc->file.key_count, doc->file.key_count == 1 ? "" : "s");
@@ -192,6 +204,7 @@ enum ctl_exit ctl_app_init(const struct ctl_options *o) {
     const bool binds = adopts || o->cluster.file != NULL || o->app_id != 0 || o->signer != NULL;
     enum ctl_exit code = ctl_document_start(o, &doc);
     code = code == CTL_DONE && adopts ? ctl_listing_adopt(o, &doc) : code;
+    code = code == CTL_DONE && o->app.like != NULL ? ctl_like_copy(o, &doc) : code;
     code = code == CTL_DONE && binds ? bind_file(o, &doc.file, &signers) : code;
     code = code == CTL_DONE && adopts ? keep_derived_keys(o, &doc.file) : code;
     code = code == CTL_DONE ? ctl_document_save(&doc) : code;
@@ -229,6 +242,10 @@ static enum ctl_exit move_pin(const struct ctl_options *given, struct app_file *
     }
     file->signer = signers->at[signers->newest];
     file->signer_generation = signers->newest;
+    file->noted_pin = signers->newest;
+    for (size_t i = 0; i < file->key_count; i++) {
+        app_notes_renew(file, &file->keys[i]);
+    }
     return code;
 }
 
@@ -252,6 +269,9 @@ enum ctl_exit ctl_app_pin(const struct ctl_options *o) {
         printf("Bound the file to the cluster, for application %" PRIu64 ".\n", doc.file.app_id);
         tell_signer(o, &doc.file, &signers);
         printf("Keys and addresses there differ from those of a development node.\n"
+               "If the application already uses this cluster, even only to derive keys, this file "
+               "would change\n"
+               "its keys. In that case replace it with one from `novakmsctl app init --from`.\n"
                "Next: commit the file, and copy it into the image.\n");
     } else if (doc.is_changed) {
         printf("Moved the pin to generation %" PRIu32 " of the master secret. No key or address "

@@ -8,8 +8,7 @@
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/common/key_records.h"
 #include "novakmsctl/common/output.h"
-
-#define PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-./:,="
+#include "novakmsctl/common/quote.h"
 
 const char *ctl_range_text(uint32_t first, uint32_t last, char text[static CTL_RANGE_TEXT_BYTES]) {
     if (first == last) {
@@ -24,12 +23,8 @@ void ctl_app_put_option(FILE *out, const char *name, const char *value) {
     if (value == NULL) {
         return;
     }
-    const char *quote = value[strspn(value, PLAIN_CHARACTERS)] == '\0' ? "" : "'";
-    (void)fprintf(out, " --%s %s", name, quote);
-    for (; *value != '\0'; value++) {
-        (void)(*value == '\'' ? fputs("'\\''", out) : fputc(*value, out));
-    }
-    (void)fputs(quote, out);
+    (void)fprintf(out, " --%s ", name);
+    ctl_print_word(out, value);
 }
 
 void ctl_app_put_command(FILE *out, const struct ctl_document *doc, const char *format, ...) {

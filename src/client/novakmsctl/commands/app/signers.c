@@ -20,68 +20,6 @@ static struct span span_of(ProtobufCBinaryData data) {
     return (struct span){ data.data, data.len };
 }
 
-/* ---- The cluster ---- */
-
-/* The user's options say so, never a node. */
-static bool is_development(const struct cli_where *where) {
-    struct wallet address;
-    return where->rpc_url == NULL &&
-           (where->dev_dir != NULL ||
-            (where->registry != NULL &&
-             text_read_wallet(text_setting(where->registry), &address).err != E_OK));
-}
-
-enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o) {
-    /* The options borrow these. */
-    static struct ctl_cluster_file cluster;
-    static char registry[WALLET_TEXT_BYTES];
-    struct cli_where *where = &o->where;
-    struct status why = { 0 };
-    if (o->app_id != 0 && o->app_id != file->app_id) {
-        ctl_complain("the file is of application %" PRIu64 ", unlike --app-id. Another application "
-                     "has other keys, and needs its own file.",
-                     file->app_id);
-        return CTL_USAGE;
-    }
-    o->app_id = file->app_id;
-    if (is_development(where)) {
-        where->chain_id =
-            where->chain_id != 0 || where->dev_dir != NULL ? where->chain_id : file->chain_id;
-        return CTL_DONE;
-    }
-    cluster = (struct ctl_cluster_file){ .chain_id = file->chain_id,
-                                         .kms_app_id = file->kms_app_id,
-                                         .app_registry = file->app_registry,
-                                         .kms_registry = file->kms_registry,
-                                         .kms_generations = file->kms_generations };
-    const struct ctl_cluster_file *given = o->cluster.file;
-    const bool can_rotate = !wallet_is_zero(&file->kms_generations);
-    const char *entry =
-        ctl_cluster_file_mismatch(given, wallet_span(&file->kms_registry),
-                                  can_rotate ? wallet_span(&file->kms_generations) : SPAN_EMPTY);
-    const bool is_same = ctl_cluster_file_compare(&cluster, where, &why).err == E_OK;
-    if (given != NULL && (entry != NULL || !is_same)) {
-        ctl_complain("the application file and the cluster file name different clusters. Another "
-                     "cluster has other keys, and needs its own application file.");
-        return CTL_USAGE;
-    }
-    if (!is_same) {
-        ctl_complain("the application file names %s.", why.text);
-        return CTL_USAGE;
-    }
-    if (given == NULL) {
-        const struct ctl_cluster own = ctl_cluster_of_options(o);
-        o->cluster.names_cluster = own.kms_app_id == 0 || own.chain_id != file->chain_id;
-    } else if (!can_rotate) { /* A cluster can get the contract later. */
-        cluster.kms_generations = given->kms_generations;
-    }
-    o->cluster.file = &cluster;
-    where->chain_id = file->chain_id;
-    where->kms_app_id = file->kms_app_id;
-    where->registry = wallet_format(&file->app_registry, registry);
-    return CTL_DONE;
-}
-
 /* ---- The nodes ---- */
 
 static bool has_secret(const struct ctl_node *node) {
@@ -375,12 +313,12 @@ static enum ctl_exit survey(const struct ctl_options *o, struct ctl_nodes *nodes
         }
     }
     code = compare_nodes(nodes, lead, out);
-    out->is_on_chain = !is_development(&o->where);
+    out->is_on_chain = !ctl_is_development(&o->where);
     return code == CTL_DONE && out->is_on_chain ? compare_chain(o, lead, out) : code;
 }
 
 enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out) {
-    if (o->where.rpc_url == NULL && !is_development(&o->where)) {
+    if (o->where.rpc_url == NULL && !ctl_is_development(&o->where)) {
         ctl_complain("%s needs to read the chain: --rpc-url URL, or --cluster FILE.",
                      o->command->name);
         return CTL_USAGE;

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "libnovakms/app_file.h"
-#include "novakmsctl/common/options.h"
+#include "novakmsctl/common/as_app.h"
 
 struct ctl_signers {
     struct wallet at[GENERATION_MAX + 1]; /* By generation. Zero: not known, or not in use. */
@@ -17,8 +17,6 @@ struct ctl_signers {
     bool is_on_chain; /* False for development nodes, which have no chain. */
 };
 
-/* Makes *o name the cluster of a bound file, and refuses options that name another. Call it once. */
-enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o);
 /* Decides the trust policy, and asks the nodes that satisfy it. *o must have passed ctl_app_aim. Fails unless
  * the nodes agree, and have the chain's master secret and its newest generation. */
 enum ctl_exit ctl_signers_ask(const struct ctl_options *o, struct ctl_signers *out);

@@ -14,7 +14,9 @@ static const struct cli_option options[] = {
     { "app", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.path), "a file",
       "The application file. Default " CTL_APP_DEFAULT_PATH "." },
     { "new", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_new), "",
-      "The application has no keys in the cluster yet." },
+      "The application has never used the cluster, not even to derive a key." },
+    { "like", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.like), "a file",
+      "Declare the keys of another deployment's application file, such as that of staging." },
     { "from", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.from), "a file",
       "Keep the existing keys in this listing, from key list --listing or novakms-agent "
       "--list-keys." },
@@ -24,15 +26,17 @@ static const struct cli_option options[] = {
     { "per-user", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_per_user), "",
       "Give each user their own key, and refuse calls that name no user." },
     { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
-      "Also fail while a key has a version of a retired generation. Use it after a leak." },
+      "Also fail while a key has a version of a retired generation, except for a wallet's former "
+      "versions. Use it after a leak." },
 };
 
 static const char *check_init(const struct ctl_options *o) {
-    if (o->app.is_new == (o->app.from != NULL)) {
-        return "app init needs either --new, for an application without keys, or --from FILE with "
-               "the output of `novakmsctl key list --listing`.";
+    const bool is_new = o->app.is_new || o->app.like != NULL;
+    if (is_new == (o->app.from != NULL)) {
+        return "app init needs either --new or --like FILE, for an application without keys, or "
+               "--from FILE with the output of `novakmsctl key list --listing`.";
     }
-    if (o->app.is_new) {
+    if (is_new) {
         const bool is_adopting = o->generation.is_given || o->app.current[0] != NULL ||
                                  (o->kv.has_kdf && o->kv.kdf == NOVAKMS_KDF_NOVA_V1);
         return is_adopting
@@ -73,6 +77,11 @@ static const char *check_retire(const struct ctl_options *o) {
                : check_name(o);
 }
 
+static const char *check_sync(const struct ctl_options *o) {
+    return o->app.like == NULL ? "app key sync needs --like FILE, the other deployment's file."
+                               : NULL;
+}
+
 /* clang-format off */
 #define BINDING_USES \
     { .name = "app" }, { .name = "app-id", .help = "The application's id in NovaAppRegistry." }, \
@@ -83,6 +92,7 @@ static const char *check_retire(const struct ctl_options *o) {
 static const struct ctl_option_use init_options[] = {
     { .name = "new" },
     BINDING_USES,
+    { .name = "like" },
     { .name = "from" },
     { .name = "kdf", .help = "With --from: the function that the program's derive calls use." },
     { .name = "generation", .help = "With --from: the generation that its derive calls use." },
@@ -91,11 +101,19 @@ static const struct ctl_option_use init_options[] = {
 };
 
 static const struct ctl_option_use pin_options[] = { BINDING_USES, { 0 } };
+static const struct ctl_option_use sync_options[] = { { .name = "like" },
+                                                      { .name = "app" },
+                                                      { 0 } };
 static const struct ctl_option_use file_options[] = { { .name = "app" }, { 0 } };
 
 static const struct ctl_option_use check_options[] = {
-    { .name = "app" }, { .name = "strict" }, { .name = "permission" },
-    CTL_SIGNING_USES,  { .name = "issued" }, { 0 },
+    { .name = "app" },
+    { .name = "strict" },
+    { .name = "like", .help = "Also fail if the file lacks a key or version of this file." },
+    { .name = "permission" },
+    CTL_SIGNING_USES,
+    { .name = "issued" },
+    { 0 },
 };
 
 static const struct ctl_option_use add_options[] = {
@@ -121,8 +139,8 @@ static const struct ctl_option_use retire_options[] = {
 static const struct ctl_command commands[] = {
     {
         .name = "app init",
-        .operands = "(--new | --from FILE)",
-        .roles = CTL_ROLE_OWNER,
+        .operands = "(--new | --like FILE | --from FILE)",
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Create an application file, which names the application's cluster and keys.",
         .details = "Without a cluster, the file is for development until app pin binds it.",
         .example =
@@ -135,7 +153,7 @@ static const struct ctl_command commands[] = {
     {
         .name = "app pin",
         .operands = "",
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Bind the file to a cluster, or pin that cluster's newest signer.",
         .example = "app pin --cluster kms.cluster --app-id 1001 --measurement \"$MEASUREMENT\"",
         .options = pin_options,
@@ -145,7 +163,7 @@ static const struct ctl_command commands[] = {
     {
         .name = "app show",
         .operands = "",
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Show the file's cluster and keys.",
         .example = "app show --json",
         .options = file_options,
@@ -154,10 +172,10 @@ static const struct ctl_command commands[] = {
     {
         .name = "app check",
         .operands = "",
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Compare the file with the cluster, and say what to do. For CI.",
-        .details =
-            "With the owner's or a delegate's signature, it also compares the keys' records.",
+        .details = "With the owner's or a delegate's signature, it also compares the keys' "
+                   "records. A development file passes unless a cluster is named.",
         .example = "app check --rpc-url \"$RPC_URL\"",
         .options = check_options,
         .option_sets = CTL_CALLER_OPTIONS,
@@ -171,7 +189,7 @@ static const struct ctl_command key_commands[] = {
         .operands = "NAME --type TYPE",
         .operand_min = 1,
         .operand_max = 1,
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Add a key to the file. The agent creates it.",
         .example = "app key add users --type secp256k1 --per-user",
         .options = add_options,
@@ -184,7 +202,7 @@ static const struct ctl_command key_commands[] = {
         .operands = "NAME",
         .operand_min = 1,
         .operand_max = 1,
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Add a version of a key to the file. It is not current yet.",
         .example = "app key rotate cards",
         .options = file_options,
@@ -197,7 +215,7 @@ static const struct ctl_command key_commands[] = {
         .operands = "NAME",
         .operand_min = 1,
         .operand_max = 1,
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Make a version current, once every running image has it.",
         .example = "app key activate cards",
         .options = activate_options,
@@ -210,13 +228,24 @@ static const struct ctl_command key_commands[] = {
         .operands = "NAME --version N",
         .operand_min = 1,
         .operand_max = 1,
-        .roles = CTL_ROLE_OWNER,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Stop the application from using version N and all older ones.",
         .example = "app key retire cards --version 1",
         .options = retire_options,
         .check = check_retire,
         .is_about_named_key = true,
         .run = ctl_app_key_retire,
+    },
+    {
+        .name = "app key sync",
+        .operands = "--like FILE",
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
+        .help = "Add the keys and versions of another deployment's file.",
+        .example = "app key sync --like staging.app",
+        .options = sync_options,
+        .check = check_sync,
+        .is_about_named_key = true,
+        .run = ctl_app_key_sync,
     },
 };
 

@@ -487,9 +487,9 @@ static enum ctl_exit publish(struct taking *t) {
                           t->to.kept, hash_text(&hash, shown));
     }
     if (!t->to.is_stdout || isatty(STDERR_FILENO) != 0) {
-        (void)fprintf(t->to.is_stdout ? stderr : stdout, "hash %s\n%s, %" PRIu64 " KiB\n",
-                      hash_text(&hash, shown), ctl_summary_text(&t->summary, text),
-                      file->len / 1024);
+        (void)fprintf(t->to.is_stdout ? stderr : stdout, "%s, %" PRIu64 " KiB\nhash %s\n",
+                      ctl_summary_text(&t->summary, text), file->len / 1024,
+                      hash_text(&hash, shown));
     }
     return CTL_DONE;
 }

@@ -95,6 +95,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_restore,
         .identity = CTL_IDENTITY_SIGNS,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "permit",

@@ -10,9 +10,8 @@
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/quote.h"
 #include "novakmsctl/trust/trust.h"
-
-#define PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789,.-_:/"
 
 static bool is_inherited(const char *name, const char *value) {
     const char *variable = ctl_option_named(name)->env;
@@ -25,12 +24,8 @@ static void print_option(FILE *out, const char *name, const char *value) {
     if (value == NULL || is_inherited(name, value)) {
         return;
     }
-    const char *quote = value[strspn(value, PLAIN_CHARACTERS)] == '\0' ? "" : "'";
-    (void)fprintf(out, " --%s %s", name, quote);
-    for (const char *c = value; *c != '\0'; c++) {
-        (void)fprintf(out, "%c%s", *c, *c == '\'' ? "\\''" : "");
-    }
-    (void)fputs(quote, out);
+    (void)fprintf(out, " --%s ", name);
+    ctl_print_word(out, value);
 }
 
 static void print_number(FILE *out, const char *name, uint64_t number) {

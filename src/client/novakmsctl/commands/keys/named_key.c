@@ -4,8 +4,10 @@
 
 #include <inttypes.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "crypto/named_key_id.h"
+#include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/key_records.h"
 #include "novakmsctl/common/output.h"
@@ -93,8 +95,11 @@ static enum ctl_exit print_key(const struct ctl_options *o, const struct novakms
         printf("from version %-5" PRIu32 "generation %" PRIu32 "\n",
                versions->runs[i].first_version, versions->runs[i].generation);
     }
-    if (o->command->id == CTL_KEY_DISABLE) {
-        printf("\n" CTL_DISABLE_NOTE "\n");
+    /* A script without an application file has no use for the note, and may take any message for a failure. */
+    if (o->command->id == CTL_KEY_DISABLE && (isatty(STDERR_FILENO) != 0 || o->app.path != NULL ||
+                                              ctl_nearby_declaring(key->name) != NULL)) {
+        (void)fflush(stdout);
+        ctl_warn(CTL_DISABLE_NOTE);
     }
     return CTL_DONE;
 }

@@ -32,6 +32,9 @@ enum {
     CTL_KEY_COMMAND_COUNT
 };
 
+/* Runs any of these commands, for the key that its name, --user and --app select. */
+enum ctl_exit ctl_run_with_key(const struct ctl_options *o);
+
 enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_disable(const struct ctl_options *o, struct novakms *client);

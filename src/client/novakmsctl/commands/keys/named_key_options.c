@@ -85,6 +85,18 @@ static const char *check_schnorr_and_mac(const struct ctl_options *o) {
     return NULL;
 }
 
+static const char *check_selection(const struct ctl_options *o) {
+    const bool has_trust = o->app.path != NULL || (o->signer != NULL && o->app_id != 0);
+    if (o->command->id == CTL_VERIFY_STATEMENT && (!has_trust || o->keys.name == NULL)) {
+        return "verify-statement needs --signer 0x..., --app-id N and --name NAME, or --app FILE "
+               "and --name NAME. Never take them from the statement.";
+    }
+    if (o->keys.user != NULL && o->keys.user[0] == '\0') {
+        return "--user is empty.";
+    }
+    return check_schnorr_and_mac(o);
+}
+
 const char *ctl_check_key_options(const struct ctl_options *o) {
     const bool uses_key = o->command->id == CTL_SIGN || o->command->id == CTL_ENCRYPT ||
                           o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP ||
@@ -97,11 +109,6 @@ const char *ctl_check_key_options(const struct ctl_options *o) {
     }
     if (o->command->id == CTL_KEY_ENABLE && o->keys.key_version == 0) {
         return "key enable needs --version N, the oldest version to enable.";
-    }
-    if (o->command->id == CTL_VERIFY_STATEMENT &&
-        (o->signer == NULL || o->app_id == 0 || o->keys.name == NULL)) {
-        return "verify-statement needs --signer 0x..., --app-id N and --name NAME. Never take them "
-               "from the statement.";
     }
     if (o->json && o->keys.is_listing) {
         return "--json and --listing exclude each other.";
@@ -120,5 +127,5 @@ const char *ctl_check_key_options(const struct ctl_options *o) {
     if (o->keys.associated_data != NULL && o->keys.associated_data_file != NULL) {
         return "--associated-data and --associated-data-file exclude each other.";
     }
-    return check_schnorr_and_mac(o);
+    return check_selection(o);
 }

@@ -4,7 +4,6 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/commands/keys/named_key_options.h"
-#include "novakmsctl/common/run.h"
 #include "novakmsctl/common/shared_options.h"
 #include "novakmsctl/signing/authorize.h"
 
@@ -47,6 +46,8 @@ static const struct cli_option options[] = {
       "Write a listing for app init --from." },
     { "name", "NAME", NULL, 0, cli_parse_text, CTL_FIELD(keys.name), "a key's name",
       "The key that the statement must be about." },
+    { "user", "ID", NULL, 0, ctl_parse_any_text, CTL_FIELD(keys.user), "a user's id",
+      "Use this user's key. Give the id as the application passes it to wallet()." },
 };
 
 #define PUBLIC_KEY_FORMATS "hex|base64|raw|pem|jwk|address"
@@ -54,19 +55,15 @@ static const struct cli_option options[] = {
     "After a loss of data, NAME@GENERATION selects the key that a version had in that generation " \
     "of the master secret. NAME#CONTEXT is a child key of NAME, such as one user's key."
 
-static enum ctl_exit run_as_app_or_owner(const struct ctl_options *o) {
-    const bool is_owner = o->app_id != 0 || ctl_has_signing_option(o);
-    return is_owner ? ctl_run_call(o, ctl_owner_key, CTL_IDENTITY_SIGNS)
-                    : ctl_run_call(o, o->command->call, CTL_IDENTITY_CALLS);
-}
-
-/* A published key is read anonymously, because a node refuses the connection of an unregistered wallet. */
-static enum ctl_exit run_public_key(const struct ctl_options *o) {
-    return ctl_run_call(o, ctl_public_key,
-                        o->app_id != 0 ? CTL_IDENTITY_SIGNS : CTL_IDENTITY_CALLS);
-}
+/* clang-format off */
+#define APP_USE { .name = "app", .help = "Follow this application file, as the application does." }
+#define USER_USES \
+    { .name = "user", .instead_of_repeating = "run it once for each user" }, \
+    { .name = "app", .help = "Follow this application file. Its current version is then the default." }
+/* clang-format on */
 
 static const struct ctl_option_use key_create_options[] = {
+    APP_USE,
     { .name = "type", .choices = "xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256" },
     { .name = "public" },
     { .name = "expected-public-key" },
@@ -76,6 +73,7 @@ static const struct ctl_option_use key_create_options[] = {
 };
 
 static const struct ctl_option_use key_rotate_options[] = {
+    APP_USE,
     { .name = "from-version" },
     { .name = "generation", .help = "The generation of the master secret. Default: the newest." },
     { .name = "confirm-reuse" },
@@ -83,18 +81,21 @@ static const struct ctl_option_use key_rotate_options[] = {
 };
 
 static const struct ctl_option_use key_disable_options[] = {
+    APP_USE,
     { .name = "version", .help = "The newest version to disable." },
     CTL_OWNER_USES,
     { 0 },
 };
 
 static const struct ctl_option_use key_enable_options[] = {
+    APP_USE,
     { .name = "version", .help = "The oldest version to enable." },
     CTL_OWNER_USES,
     { 0 },
 };
 
 static const struct ctl_option_use key_show_options[] = {
+    APP_USE,
     CTL_OWNER_USES,
     { 0 },
 };
@@ -105,9 +106,11 @@ static const struct ctl_option_use key_list_options[] = {
     { 0 },
 };
 
-#define PAIR_VERSION_HELP "The key's version. Default: the newest. Required for a child key."
+#define PAIR_VERSION_HELP \
+    "The key's version. Default: the newest. Without --app, required for a child key."
 
 static const struct ctl_option_use public_key_options[] = {
+    USER_USES,
     { .name = "version", .help = PAIR_VERSION_HELP },
     { .name = "format",
       .help = "How the public key is written. Default pem, or hex for an x-only key.",
@@ -123,9 +126,11 @@ static const struct ctl_option_use public_key_options[] = {
 };
 
 static const struct ctl_option_use verify_statement_options[] = {
+    USER_USES,
     { .name = "signer" },
     { .name = "app-id", .help = "The application that the statement must be about." },
     { .name = "name" },
+    { .name = "version", .help = "Accept only this version." },
     { .name = "format",
       .help = "How the public key is written. Default pem.",
       .operand = PUBLIC_KEY_FORMATS },
@@ -133,6 +138,7 @@ static const struct ctl_option_use verify_statement_options[] = {
 };
 
 static const struct ctl_option_use sign_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format" },
     { .name = "out" },
@@ -147,6 +153,7 @@ static const struct ctl_option_use sign_options[] = {
 };
 
 static const struct ctl_option_use mac_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format" },
     { .name = "out" },
@@ -157,6 +164,7 @@ static const struct ctl_option_use mac_options[] = {
 };
 
 static const struct ctl_option_use verify_mac_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format" },
     { .name = "version", .help = "Accept only this version. Required for a bare MAC." },
@@ -164,6 +172,7 @@ static const struct ctl_option_use verify_mac_options[] = {
 };
 
 static const struct ctl_option_use encrypt_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format" },
     { .name = "out" },
@@ -174,6 +183,7 @@ static const struct ctl_option_use encrypt_options[] = {
 };
 
 static const struct ctl_option_use decrypt_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format",
       .help = "How the ciphertext is read. By default its format is detected." },
@@ -187,6 +197,7 @@ static const struct ctl_option_use decrypt_options[] = {
 };
 
 static const struct ctl_option_use rewrap_options[] = {
+    USER_USES,
     { .name = "file" },
     { .name = "input-format",
       .help = "How the ciphertext is read. By default its format is detected." },
@@ -212,7 +223,7 @@ static const struct ctl_command commands[] = {
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .call = ctl_key_create,
-        .run = run_as_app_or_owner,
+        .run = ctl_run_with_key,
     },
     {
         .name = "key rotate",
@@ -221,14 +232,16 @@ static const struct ctl_command commands[] = {
         .operand_min = 1,
         .operand_max = 1,
         .roles = CTL_ROLE_APPLICATION,
-        .help = "Add a version to a named key.",
+        .help = "Add a version to a key of an application that has no file.",
+        .details = "With an application file, use app key rotate: the application ignores a "
+                   "version that this command adds.",
         .example = "key rotate cards --from-version 1",
         .options = key_rotate_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .call = ctl_key_rotate,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
     },
     {
         .name = "key disable",
@@ -245,7 +258,7 @@ static const struct ctl_command commands[] = {
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .call = ctl_key_disable,
-        .run = run_as_app_or_owner,
+        .run = ctl_run_with_key,
         .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
@@ -261,8 +274,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_key_options,
         .is_about_named_key = true,
-        .call = ctl_owner_key,
-        .identity = CTL_IDENTITY_SIGNS,
+        .run = ctl_run_with_key,
     },
     {
         .name = "key show",
@@ -278,7 +290,7 @@ static const struct ctl_command commands[] = {
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .call = ctl_key_show,
-        .run = run_as_app_or_owner,
+        .run = ctl_run_with_key,
         .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
@@ -293,7 +305,7 @@ static const struct ctl_command commands[] = {
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .call = ctl_key_list,
-        .run = run_as_app_or_owner,
+        .run = ctl_run_with_key,
         .halt_s_max = CTL_HALT_S_SERVICE,
     },
     {
@@ -311,7 +323,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .shows_public_key = true,
         .details = AFTER_LOSS,
-        .run = run_public_key,
+        .run = ctl_run_with_key,
     },
     {
         .name = "verify-statement",
@@ -326,7 +338,7 @@ static const struct ctl_command commands[] = {
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .shows_public_key = true,
-        .run = ctl_verify_statement,
+        .run = ctl_run_with_key,
     },
     {
         .name = "sign",
@@ -343,7 +355,8 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .details = AFTER_LOSS,
         .call = ctl_sign,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "encrypt",
@@ -360,7 +373,8 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .converts_input = true,
         .call = ctl_encrypt,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "decrypt",
@@ -378,7 +392,7 @@ static const struct ctl_command commands[] = {
         .converts_input = true,
         .details = AFTER_LOSS,
         .call = ctl_decrypt,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
     },
     {
         .name = "rewrap",
@@ -395,7 +409,7 @@ static const struct ctl_command commands[] = {
         .is_about_named_key = true,
         .details = AFTER_LOSS,
         .call = ctl_rewrap,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
     },
     {
         .name = "mac",
@@ -405,14 +419,15 @@ static const struct ctl_command commands[] = {
         .operand_max = 1,
         .roles = CTL_ROLE_APPLICATION,
         .help = "Compute the MAC of standard input with an hmac-sha256 key.",
-        .example = "mac webhooks --file body.json",
+        .example = "mac sessions --file session.json",
         .options = mac_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .details = AFTER_LOSS,
         .call = ctl_mac,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "verify-mac",
@@ -422,14 +437,15 @@ static const struct ctl_command commands[] = {
         .operand_max = 2,
         .roles = CTL_ROLE_APPLICATION,
         .help = "Verify a MAC of standard input. Fails unless it is valid.",
-        .example = "verify-mac webhooks \"$MAC\" --file body.json",
+        .example = "verify-mac sessions \"$MAC\" --file session.json",
         .options = verify_mac_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_key_options,
         .is_about_named_key = true,
         .details = AFTER_LOSS,
         .call = ctl_verify_mac,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = ctl_run_with_key,
+        .needs_anchors = ctl_always,
     },
 };
 

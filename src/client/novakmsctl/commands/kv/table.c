@@ -3,6 +3,8 @@
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/kv/batch.h"
 #include "novakmsctl/commands/kv/kv.h"
+#include "novakmsctl/common/as_app.h"
+#include "novakmsctl/common/output.h"
 #include "novakmsctl/common/shared_options.h"
 
 static bool parse_length(const char *text, void *field) {
@@ -84,7 +86,25 @@ static const char *check_delete(const struct ctl_options *o) {
     return NULL;
 }
 
+static bool is_batch_put(const struct ctl_options *o) {
+    return strcmp(o->operands[0], "put") == 0;
+}
+
+static enum ctl_exit run_derive(const struct ctl_options *o) {
+    AUTO(app_file_close) struct app_file file = { 0 };
+    const char *path = o->app.path == NULL ? ctl_nearby_read(&file) : NULL;
+    const bool has_other_kdf = !o->kv.has_kdf && file.derive_kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2;
+    if (path != NULL &&
+        (has_other_kdf || (!o->generation.is_given && file.derive_generation != 0))) {
+        ctl_warn("warning: the application file has other defaults, which yield another key. To "
+                 "use them, add --app %s",
+                 path);
+    }
+    return ctl_run_as_app(o, ctl_derive, CTL_IDENTITY_CALLS);
+}
+
 static const struct ctl_option_use derive_options[] = {
+    { .name = "app", .help = "Take the cluster and the defaults from this application file." },
     { .name = "context" },
     { .name = "length", .help = "The key's length, from 1 to 1024 bytes. Default 32." },
     { .name = "kdf" },
@@ -158,8 +178,7 @@ static const struct ctl_command commands[] = {
         .options = derive_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = check_raw_json,
-        .call = ctl_derive,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = run_derive,
     },
     {
         .name = "put",
@@ -175,6 +194,7 @@ static const struct ctl_command commands[] = {
         .has_secret_operand = true,
         .call = ctl_put,
         .identity = CTL_IDENTITY_CALLS,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "get",
@@ -227,6 +247,7 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_batch,
         .identity = CTL_IDENTITY_CALLS,
+        .needs_anchors = is_batch_put,
     },
 };
 

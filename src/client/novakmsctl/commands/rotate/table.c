@@ -36,7 +36,8 @@ static const struct ctl_command commands[] = {
         .example = "rotate --generation 1 --identity owner.key",
         .options = rotate_options,
         .option_sets = CTL_CALLER_OPTIONS,
-        .details = "To rotate a named key, use key rotate.",
+        .details =
+            "To rotate a named key, use app key rotate; without an application file, key rotate.",
         .check = ctl_check_until,
         .ask = ctl_rotate,
     },

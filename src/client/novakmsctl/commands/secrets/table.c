@@ -55,6 +55,7 @@ static const struct ctl_command commands[] = {
         .has_secret_operand = true,
         .call = set_on_verified_node,
         .identity = CTL_IDENTITY_SIGNS,
+        .needs_anchors = ctl_always,
     },
     {
         .name = "secret list",
