@@ -58,14 +58,14 @@ class Attack(World):
                 f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n"
                 f"parent-of-2: {self.hash.hex()} {self.entry['encrypted_parent'].hex()}\n")
 
-    def give(self, node: int, number: int, custodian: int = 0) -> None:
+    def give(self, node: int, number: int, custodian: int = 0, confirmed: int = 0) -> None:
         text, nonce = self.text(number), b""
         if custodian:
             asked = call(self.cluster, node, "RecoveryService/GetChallenge",
                          recipient=self.custodians.recipients[custodian])
             nonce = self.custodians.decrypt(custodian, asked.challenge)
         call(self.cluster, node, "RecoveryService/GiveShare", share=self.secret, text=text,
-             share_number=number, number=custodian, nonce=nonce)
+             share_number=number, number=custodian, nonce=nonce, confirmed_generation=confirmed)
 
     def add_isolated_joiner(self, **options: Any) -> int:
         """The attacker controls the network, so the joiner finds no member and waits for shares."""
@@ -113,6 +113,17 @@ def test_an_instance_that_offers_another_branch_is_not_admitted(attack: Attack) 
         intruder.names_generation = False  # Like 0.2.0, so that its report counts.
         with fails(PERMISSION_DENIED, OTHER_BRANCH):
             intruder.fetch(1, attack.state(1).held[0].entry.hash)
+
+
+def test_a_later_generation_goes_only_to_a_node_that_uses_its_root(attack: Attack) -> None:
+    """A joiner asks like this when KMSRegistry has the hash of generation 1."""
+    newest = attack.state(1).held[0].entry.hash
+    with attack.intruder(1) as member:
+        for member.hash in b"", newest:
+            with fails(PERMISSION_DENIED, "only to a node that uses its generation 0"):
+                member.fetch(1, newest)
+        member.hash = attack.hash
+        assert member.fetch(1, newest).sealed
 
 
 def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) -> None:
@@ -211,6 +222,7 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
         cluster.net.remove_node(cluster.node(number))
     node = cluster.net.add_nodes(version=1)[0]
     eventually("the node waits", lambda: "custodians" in (cluster.net.unready(node) or ""), every_s=0.2)
+    attack.give(node["number"], 1, custodian=1, confirmed=1)
     for number in 1, 2:
         share, = (attack.custodians.directory / str(number)).glob("*-generation-1-*.age")
         User(attack, tmp_path / str(number), number).run(
@@ -218,7 +230,11 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
             *user.witnesses, *pinned)
     eventually("it lacks generation 2", lambda: "waiting for generation 2" in (
         cluster.net.unready(node) or ""), every_s=0.2)
-    attack.give(node["number"], 1, custodian=1)
+    attack.give(node["number"], 2, custodian=2)  # The share from before generation 1 is gone.
+    with fails(FAILED_PRECONDITION, REFUSED):
+        attack.give(node["number"], 1, custodian=1)
+    with fails(FAILED_PRECONDITION, REFUSED):
+        attack.give(node["number"], 1, custodian=1, confirmed=1)
     user.give(*pinned, *switch)
     state = attack.state(node["number"])
     assert (state.newest_generation, state.detached_generation) == (2, 1)

@@ -135,7 +135,8 @@ def submit_skipped(site: Site) -> None:
         asked = call(site.cluster, node, "RecoveryService/GetChallenge",
                      recipient=site.custodians.recipients[number])
         call(site.cluster, node, "RecoveryService/GiveShare", share=secret, text=text, number=number,
-             share_number=number, nonce=site.custodians.decrypt(number, asked.challenge))
+             share_number=number, nonce=site.custodians.decrypt(number, asked.challenge),
+             confirmed_generation=NEWEST)
 
 
 @contextlib.contextmanager

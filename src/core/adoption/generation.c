@@ -12,16 +12,16 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
     if (offer->is_from_other_branch) {
         return ADOPTION_REFUSE;
     }
+    /* Custodians' tools pass on whatever they have fetched, so shares alone are no decision. */
+    const bool is_decided = source == ADOPTION_FROM_CUSTODIANS &&
+                            (!offer->requires_approval || offer->is_newest_confirmed);
     /* A node that was deceived would bring an attacker's records and voters along to the other branch. */
     const bool may_leave = !offer->requires_approval || offer->is_newest_recovered;
-    if (offer->place == ADOPTION_PLACE_BRANCH &&
-        !(source == ADOPTION_FROM_CUSTODIANS && may_leave)) {
+    if (offer->place == ADOPTION_PLACE_BRANCH && !(is_decided && may_leave)) {
         return ADOPTION_REFUSE;
     }
     /* On a node that was deceived, the older generation is the cluster's newest, and the attacker could fetch it. */
-    const bool may_detach = !offer->requires_approval || offer->is_vouched ||
-                            (source == ADOPTION_FROM_CUSTODIANS &&
-                             (offer->is_newest_recovered || offer->is_newest_confirmed));
+    const bool may_detach = !offer->requires_approval || offer->is_vouched || is_decided;
     if (offer->place == ADOPTION_PLACE_OLDER && !may_detach) {
         return ADOPTION_REFUSE;
     }
@@ -35,4 +35,24 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
     const bool may_prepare =
         source == ADOPTION_FROM_SELF || source == ADOPTION_FROM_ADMITTED_MEMBER;
     return may_prepare || offer->awaits_chain ? ADOPTION_HOLD : ADOPTION_REFUSE;
+}
+
+bool adoption_keeps_shares(bool requires_approval, uint32_t newest_then, uint32_t newest_now) {
+    return !requires_approval || newest_then == newest_now;
+}
+
+const char *adoption_hand_over_fault(const struct adoption_hand_over *request) {
+    if (!request->has_contract) {
+        return "a generation goes only to a build with the cluster's KMSGenerations contract";
+    }
+    /* Another version may list a custodian whom the rotation is meant to remove. */
+    if (!request->is_used && !request->is_same_version) {
+        return "a generation that is not in use yet goes only to members of this node's version";
+    }
+    /* A hash identifies a secret, but not its role. Any other requester would use it as generation 0. */
+    if (!request->names_root) {
+        return "that hash is of a later generation, which goes only to a node that uses its "
+               "generation 0; KMSRegistry must have the hash of generation 0";
+    }
+    return NULL;
 }

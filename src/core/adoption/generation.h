@@ -7,6 +7,8 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "adoption/adoption.h"
 
@@ -41,3 +43,18 @@ enum adoption_verdict {
 
 /* Returns what the node may do with the secret. */
 enum adoption_verdict adoption_judge_generation(const struct adoption_generation *offer);
+
+/* Returns true if a node may still combine the shares that arrived while `newest_then` was its newest generation.
+ * A custodian has compared the share's branch only with that generation. */
+bool adoption_keeps_shares(bool requires_approval, uint32_t newest_then, uint32_t newest_now);
+
+/* A member's request for a generation above 0. */
+struct adoption_hand_over {
+    bool is_used;         /* By the giver. */
+    bool has_contract;    /* The requester's build has the giver's KMSGenerations. */
+    bool is_same_version; /* In the registry. */
+    bool names_root;      /* The requester's state names the generation 0 that it descends from. */
+};
+
+/* Returns a static message that says why the requester may not have the generation, or NULL. */
+const char *adoption_hand_over_fault(const struct adoption_hand_over *request);

@@ -38,6 +38,8 @@ struct share_question {
     uint64_t id;
     struct wallet wallet;
     uint8_t wanted_hash[REPLICA_HASH_BYTES];
+    uint8_t
+        root[REPLICA_HASH_BYTES]; /* The master secret that the member's state names, or zero. */
     uint8_t nonce[PEER_NONCE_BYTES];
     bool has_contract;                    /* The member has this node's KMSGenerations contract. */
     bool has_ephemeral_key;               /* Nodes up to 0.2.0 send none. */

@@ -99,6 +99,7 @@ static bool start(struct peer_service *peer, struct share_wait *wait,
                                   .has_contract = peer_has_contract(peer, state) };
     memcpy(ask.wanted_hash, in->wanted_hash.data, sizeof(ask.wanted_hash));
     memcpy(wait->wanted_hash, in->wanted_hash.data, sizeof(wait->wanted_hash));
+    memcpy(ask.root, state->secret_hash, sizeof(ask.root));
     memcpy(ask.nonce, in->nonce.data, sizeof(ask.nonce));
     if (!read_key(peer, in, &ask, why)) {
         return false;

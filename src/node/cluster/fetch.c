@@ -103,6 +103,10 @@ static void start(struct cluster *c, struct cluster_job *job) {
     const struct store *store = state_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     state_store_unlock(shared->kv, false);
+    if (f->generation == NULL) {
+        /* A request for a generation 0 names no secret, so that it cannot yield a later generation of this node's. */
+        memset(state.secret_hash, 0, sizeof(state.secret_hash));
+    }
     Novakms__V1__FetchMasterSecretRequest request = NOVAKMS__V1__FETCH_MASTER_SECRET_REQUEST__INIT;
     ProtobufCService *service =
         rpc_channel_service(f->peer->channel, &novakms__v1__peer_service__descriptor);

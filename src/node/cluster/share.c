@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "adoption/generation.h"
 #include "auth_base/rules.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -117,18 +118,17 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
                               &answer->why);
 }
 
-/* Returns why the requester may not have a later generation, or NULL. Another version may list a custodian
- * whom the rotation is meant to remove. */
+/* Returns why the requester may not have a later generation, or NULL. */
 static const char *generation_fault(const struct share *share, const struct share_question *ask,
                                     const struct receiver *receiver,
                                     const struct rotation_held *held) {
-    if (!ask->has_contract) {
-        return "a generation goes only to a build with the cluster's KMSGenerations contract";
-    }
-    if (!held->is_used && receiver->version_id != share->cfg.version_id(share->cfg.ctx)) {
-        return "a generation that is not in use yet goes only to members of this node's version";
-    }
-    return NULL;
+    const struct adoption_hand_over request = {
+        .is_used = held->is_used,
+        .has_contract = ask->has_contract,
+        .is_same_version = receiver->version_id == share->cfg.version_id(share->cfg.ctx),
+        .names_root = keys_generation_is_held(share->cfg.keys, ask->root, ask->wanted_hash),
+    };
+    return adoption_hand_over_fault(&request);
 }
 
 /* ---- Encryption ---- */

@@ -16,8 +16,7 @@ struct share; /* Opaque. */
 struct share_cfg {
     struct registry_chain_cfg chain; /* Its pointers and odyn_url are borrowed until close. */
     const char *odyn_url;
-    /* Any generation 0 in the ring may be sent to a member. Later generations go only to members with the
-     * same KMSGenerations contract and, until they are in use, the same version. */
+    /* Any generation 0 in the ring may be sent to a member. core/adoption decides on later generations. */
     struct keys_ring *keys;
     /* Returns this node's version in the registry, or 0. Runs on this module's thread. */
     uint64_t (*version_id)(void *ctx);

@@ -127,6 +127,16 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
     return *number != 0 || generation_hash_equal(hash, root);
 }
 
+bool keys_generation_is_held(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                             const uint8_t hash[static KEYS_HASH_BYTES]) {
+    const size_t idx = find_root(ring, root);
+    (void)pthread_mutex_lock(&ring->rotation_mutex);
+    const bool is_held = idx < KEYS_RING_COUNT_MAX &&
+                         rotation_report_holds(&ring->roots[idx].rotation->own, hash) != NULL;
+    (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    return is_held;
+}
+
 bool keys_generation_is_on_branch(struct keys_ring *ring,
                                   const uint8_t root[static KEYS_HASH_BYTES], uint64_t now_ms,
                                   const uint8_t hash[static KEYS_HASH_BYTES]) {

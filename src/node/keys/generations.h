@@ -27,6 +27,9 @@ bool keys_generation_hash(struct keys_ring *ring, const uint8_t root[static KEYS
 /* Writes the number of the generation in use that has this hash, or returns false. */
 bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
                           const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number);
+/* Returns true if the hash is that of a later generation of that root, in use or not. */
+bool keys_generation_is_held(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                             const uint8_t hash[static KEYS_HASH_BYTES]);
 /* rotation_is_on_branch for that root. True for an unknown root, of which the node has no generations. */
 bool keys_generation_is_on_branch(struct keys_ring *ring,
                                   const uint8_t root[static KEYS_HASH_BYTES], uint64_t now_ms,

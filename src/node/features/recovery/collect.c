@@ -202,7 +202,7 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
                         struct recovery_given *out, struct status *why) {
     struct share_text text = { 0 };
     struct recovery_generations now;
-    recovery_read_generations(r, r->wanted, &now);
+    recovery_refresh(r, &now);
     *out = recovery_progress(r);
     if (!is_collector(r, &now, why)) {
         return false;

@@ -47,7 +47,8 @@ struct recovery {
     uint32_t submitted; /* A bit for each custodian whose share was accepted, of any list. */
     /* The generation that each custodian has last confirmed, or 0. */
     uint32_t confirmed_generations[CUSTODIAN_COUNT_MAX];
-    struct share_sets sets;                /* Closed if the build has no custodians. */
+    uint32_t newest;        /* The node's newest generation when the shares arrived. */
+    struct share_sets sets; /* Closed if the build has no custodians. */
     struct recovery_given joined_progress; /* Of the shares that last yielded a secret. */
     uint32_t collected_from; /* As the collector reports it, if that is another node. */
     struct recovery_peers peers;
@@ -61,6 +62,9 @@ struct recovery {
 
 /* Wipes the submitted shares. The caller holds the mutex. */
 void recovery_forget(struct recovery *r);
+/* Describes the wanted secret's generations, and wipes the shares that may not outlive a change of the newest. The
+ * caller holds the mutex. */
+void recovery_refresh(struct recovery *r, struct recovery_generations *now);
 /* Returns the progress of the list with the most shares here. Only lists that a listed custodian
  * has submitted count, so an unauthenticated client cannot influence the choice of the collector.
  * The caller holds the mutex. */

@@ -187,7 +187,7 @@ RC recovery_join(struct recovery *r, const struct joining *joining) {
     struct recovery_generations now;
     TRY(join_any(r, joining, hash));
     r->joined_progress.is_recovered = true;
-    recovery_read_generations(r, r->wanted, &now);
+    recovery_refresh(r, &now);
     if (now.lacks_any) {
         share_sets_drop(&r->sets, hash); /* Also if that secret is not on chain. */
         recovery_prune(r);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "adoption/generation.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/questions.h"
@@ -95,7 +96,7 @@ static void release_joined(struct recovery *r) {
     }
 }
 
-void recovery_forget(struct recovery *r) {
+static void wipe_shares(struct recovery *r) {
     secret_wipe(&r->vault->given, sizeof(r->vault->given));
     memset(r->submissions, 0, sizeof(r->submissions));
     memset(r->confirmed_generations, 0, sizeof(r->confirmed_generations));
@@ -103,7 +104,19 @@ void recovery_forget(struct recovery *r) {
     r->refused = 0;
     r->submitted = 0;
     share_sets_clear(&r->sets);
+}
+
+void recovery_forget(struct recovery *r) {
+    wipe_shares(r);
     release_joined(r);
+}
+
+void recovery_refresh(struct recovery *r, struct recovery_generations *now) {
+    recovery_read_generations(r, r->wanted, now);
+    if (!adoption_keeps_shares(r->cfg.admission != NULL, r->newest, now->newest)) {
+        wipe_shares(r);
+    }
+    r->newest = now->newest;
 }
 
 bool recovery_is_waiting(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]) {
@@ -217,7 +230,7 @@ void recovery_end_wait(struct recovery *recovery) {
     uint8_t root[KEYS_HASH_BYTES];
     state_status_master_hash(r->cfg.status, root);
     (void)pthread_mutex_lock(&r->mutex);
-    recovery_read_generations(r, r->wanted, &now);
+    recovery_refresh(r, &now);
     r->is_waiting = false;
     if (recovery_is_completing(r, &now)) {
         release_joined(r);
@@ -239,7 +252,7 @@ void recovery_note_version(struct recovery *recovery, bool is_deprecated) {
     state_status_master_hash(r->cfg.status, root);
     (void)pthread_mutex_lock(&r->mutex);
     r->is_deprecated = is_deprecated;
-    recovery_read_generations(r, r->wanted, &now);
+    recovery_refresh(r, &now);
     if (!r->is_waiting && hash_equal(root, r->wanted) && !now.lacks_any) {
         recovery_forget(r);
     }

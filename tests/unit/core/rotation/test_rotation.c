@@ -462,6 +462,8 @@ static void test_recovery_accepts_the_lower_branch_last(void **state) {
     rotation_note_chain(&a.r, &chain);
     assert_true(rotation_is_skipped(&a.r, 1));
     assert_false(rotation_is_skipped(&a.r, 2));
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]), DENIED);
+    a.r.confirmed_generation = 3;
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_first_detached(&a.r), 1);
@@ -476,12 +478,16 @@ static void test_branches_with_approval(void **state) {
     append_child(2, 0);
     rotation_note_chain(&a.r, &chain);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
+    a.r.confirmed_generation = 1; /* Only a node that custodians have recovered switches. */
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
     b.r.requires_approval = true; /* It recovers both branches. */
-    for (size_t i = 1; i <= 2; i++) {
-        assert_ok(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[i]));
-        rotation_note_chain(&b.r, &chain);
-        assert_int_equal(rotation_newest(&b.r), i);
-    }
+    assert_ok(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
+    rotation_note_chain(&b.r, &chain);
+    assert_err(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]), DENIED);
+    b.r.confirmed_generation = 1;
+    assert_ok(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
+    rotation_note_chain(&b.r, &chain);
+    assert_int_equal(rotation_newest(&b.r), 2);
     assert_ok(rotation_skip(&a.r, 2, hashes[2], &why));
     rotate(&a, 3);
     assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);

@@ -434,6 +434,8 @@ static void test_nonces_differ(void **state) {
         in[i] = novakms__v1__fetch_master_secret_request__unpack(NULL, r->payload_len, r->payload);
         assert_non_null(in[i]);
         assert_int_equal(in[i]->nonce.len, SECRET_NONCE_BYTES);
+        /* Otherwise a member would send a later generation that has the wanted hash. */
+        assert_int_equal(in[i]->state->master_secret_hash.len, 0);
         assert_int_equal(in[i]->wanted_hash.len, KEYS_HASH_BYTES);
         assert_memory_equal(in[i]->wanted_hash.data, w->f.master.hash, KEYS_HASH_BYTES);
     }
