@@ -487,7 +487,7 @@ groups:
           severity: warning
         annotations:
           summary: "Custodian {{ $labels.number }}, {{ $labels.name }}, has not fetched the recovery share"
-          description: "Without enough shares, all keys are lost if all nodes stop. The custodian runs novakmsctl recovery fetch."
+          description: "Without enough shares, all keys are lost if all nodes stop. The custodian runs novakmsctl custodian sync."
           runbook: docs/operators/runbooks/custodian-unavailable.md
 
   - name: nova-kms-rotation

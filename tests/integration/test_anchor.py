@@ -215,6 +215,8 @@ def test_only_an_anchor_and_the_chain_make_an_ancestor_obsolete(world, pair, use
         pair[0].share(1).with_suffix(".txt").read_text()))
     assert "until you have set an anchor" in user.fetch().stdout
     user.anchor("add", world.measurement(1))
+    assert "3 custodians have fetched" in user.fetch().stdout
+    User(world, user.home / "third", 3).fetch()
     node = world.cluster.node(1)
     assert "until the chain confirms" in user.fetch(
         "--server", node["url"], "--server-wallet", node["wallet"]).stdout
@@ -302,7 +304,7 @@ def test_a_waiting_instance_changes_neither_the_status_nor_a_fetch(world, pair, 
     await_reason(world, 2, "to approve measurement")
     leaving = User(world, tmp_path / "leaving", 3)
     status = leaving.run("recovery", "status").stdout
-    assert status.count("has fetched") == 2 and NOBODY not in status
+    assert status.count("has fetched") == 3 and NOBODY not in status
     leaving.fetch()
     pair[0].anchor("add", world.measurement(1))
     pair[0].approve(world.measurement(NEXT))

@@ -271,7 +271,7 @@ def test_a_folder_of_an_older_release_on_a_new_machine(pair, user):
     user.give_folder(*user.named, code=2)
 
 
-def test_check_and_give_follow_a_rotation(world, pair):
+def test_check_and_give_follow_a_rotation(world, pair, tmp_path):
     first, net = pair[0], world.cluster.net
 
     def state(*words):
@@ -280,7 +280,7 @@ def test_check_and_give_follow_a_rotation(world, pair):
     eventually("a rotation starts", lambda: state(
         "--yes", "--identity", net.dir / "owner.key").get("pending"), every_s=0.5)
     assert first.check() == ["not_ready", "no_pending"]
-    for one in pair:
+    for one in *pair, FileUser(world, tmp_path, 3):
         one.fetch()
     first.check(code=0)
     assert "using shares/share-1.age" in first.give_folder().stderr

@@ -336,7 +336,7 @@ def test_a_custodian_leaves(reader: Reader) -> None:
             reader.deploy_three(guide)
             read_until(guide, "step: awaiting-approval")
             reader.custodians(SECOND[:-1])  # approve
-            with reader.syncing(SECOND[:-1], "Nothing to do."):
+            with reader.syncing(SECOND[:-1], "Update your second copy"):
                 reader.await_new_nodes()
                 rest, reader.left = reader.left, [("custodian", c) for _, c in commands("custodian")[:2]]
                 reader.custodians(SECOND[-1:])  # anchor add

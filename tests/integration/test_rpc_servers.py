@@ -159,6 +159,8 @@ def test_an_old_block_vouches_for_no_node(world: World, user: FileUser, provider
         error = user.run(*words, code=5).stderr
         assert "the chain has halted" in error and "Using the registry" not in error
     assert user.files() == before
+    node = world.cluster.node(1)
+    user.fetch("--server", node["url"], "--server-wallet", node["wallet"])  # As the runbook says.
     # One provider must not become both witnesses.
     user.witnesses = ("--chain-rpc", provider.url,
                       "--chain-rpc", f"{other_host(provider.url)},{provider.upstream}")

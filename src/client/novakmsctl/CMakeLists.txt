@@ -2,7 +2,7 @@
 file(GLOB sources CONFIGURE_DEPENDS common/*.c signing/*.c trust/*.c commands/*.c commands/*/*.c)
 nova_module(ctl
   SOURCES ${sources}
-  MODULES aws_kms options libnovakms formats registry ethereum wire crypto base
+  MODULES aws_kms options libnovakms custody formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)

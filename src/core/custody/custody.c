@@ -54,10 +54,10 @@ struct custody_choice custody_choose(const struct custody_folder *folder) {
     const struct custody_share *newest = find_newest(folder);
     for (size_t i = 0; newest != NULL && i < folder->count; i++) {
         if (folder->at[i].is_on_chain && !custody_descends(newest, &folder->at[i])) {
-            return (struct custody_choice){ .fork = &folder->at[i] };
+            return (struct custody_choice){ .newest = newest, .fork = &folder->at[i] };
         }
     }
-    return (struct custody_choice){ .share = newest };
+    return (struct custody_choice){ .newest = newest, .share = newest };
 }
 
 /* Returns true if `ancestor` is the hash `from`, or the entries lead down to it. The walk ends at the root,

@@ -40,10 +40,11 @@ uint32_t custody_safe_count(uint32_t threshold, uint32_t custodian_count);
 
 /* ---- Giving ---- */
 
-/* Both point into the folder. At most one is set, and neither if no share is on chain. */
+/* All point into the folder, and are NULL if no share is on chain. */
 struct custody_choice {
-    const struct custody_share *share; /* The share to submit: the newest on chain. */
+    const struct custody_share *newest; /* Of those on chain. */
     const struct custody_share *fork; /* A share on chain from which the newest does not descend. */
+    const struct custody_share *share; /* The share to submit; NULL if there is a fork. */
 };
 /* Chooses for a custodian who names a folder and no file. */
 struct custody_choice custody_choose(const struct custody_folder *folder);

@@ -38,7 +38,7 @@ const struct client_measurements *ctl_trust_measurements(const struct ctl_trust 
 bool ctl_trust_replaces_anchor(const struct ctl_options *o);
 /* Returns true if the user has chosen the measurements, in the anchor or with --measurement. */
 bool ctl_trust_is_chosen(const struct ctl_trust *trust);
-/* Returns true if the anchor has a measurement only because of an approval that no fetch has confirmed. */
+/* Returns true if the anchor has a measurement only because of an approval that is not confirmed yet. */
 bool ctl_trust_lapses(const struct ctl_trust *trust, const uint8_t *measurement);
 /* Returns a static phrase that completes "the measurement is not ...". */
 const char *ctl_trust_origin(const struct ctl_trust *trust);

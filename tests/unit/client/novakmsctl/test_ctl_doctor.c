@@ -167,6 +167,9 @@ CHANGE(recovered, misfit(n); n->traits |= n->id == 2 ? HAS_RECOVERED : 0U)
 CHANGE(unknown_version, revoking(n); survey.unknown_version_id = 9)
 CHANGE(dropped, n->voter_count = 4)
 CHANGE(approving, n->traits |= REQUIRES_APPROVAL)
+CHANGE(unsynced, approving(n); outdated(n))
+CHANGE(unfetched, approving(n); two_shares(n); n->awaited[0] = 'C')
+CHANGE(absent, unsynced(n); unfetched(n); survey.ignores[TOPIC_NOT_READY] = true)
 CHANGE(approving_dropped, approving(n); n->voter_count = 5)
 CHANGE(approving_six, approving(n); n->voter_count = 6)
 CHANGE(approving_disowned, approving_six(n); disowned(n); ctl_set_add(&n->reaches, 2); n->reachable_count = 5)
@@ -251,6 +254,14 @@ static struct row {
     { TO_2, "EE", "1W 1W 1O 2W 2W 2W", approving_disowned, "stop stop:1" },
     { TO_2, "EE", SIX " 2J", approving_joiner, "stop stop:1" },
     { RECOVER, "E", "1Wu 1Wu 1W 1W 1W", approving, "stop stop:1 stop:2" },
+    /* Only an old node can confirm a custodian's approval. */
+    { TO_2, "EE", SIX, unsynced, "stop stop:1" },
+    { TO_2, "EE", "1W 2W 2W 2W", unsynced, "custodian-not-ready custodian" },
+    { TO_2, "EE", "1W 2W 2W 2W", unfetched, "share-not-fetched custodian" },
+    { TO_2, "EE", "1W 2W 2W 2W", absent, "stop stop:1" },
+    { TO_2, "EE", "1W 2W 2W 2W", outdated, "stop stop:1" },
+    { FIX_2, "DE", "1W 2W 2W 2W", unsynced, "stop stop:1" },
+    { TO_1, "EE", "2W 1W 1W 1W", unsynced, "stop stop:1" },
     /* Two batches. */
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", dropped, "stop stop:1 stop:2 stop:3" },
     { TO_2, "EE", "1l 1l 1W 2W 2W 2W", NULL, "stop stop:1 stop:2" },
@@ -320,7 +331,7 @@ static struct row {
     { TO_2, "EE", "1W 1W 1W", old_backup, "backup-old backup" },
     { TO_2, "EE", "1W 1W 1W", accepted, "deploy anchor" },
     { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending custodian rotate rotate" },
-    { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve" },
+    { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve custodian" },
     { TO_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { TO_2, "EE", "1W 1W 1W 2W", NULL, "deploy" },
     { TO_2, "EE", "1W 1W 1W 2W", rolling, "stop stop:1" },

@@ -48,7 +48,7 @@ static void print_anchor(const struct ctl_cluster *cluster, const struct ctl_anc
         char until[CLOCK_TEXT_BYTES];
         printf("accepts  %s", entry_text(anchor->accepted.at[i], text));
         if (anchor->until_unix_s[i] != 0) {
-            printf(" until %s, unless a fetch confirms it",
+            printf(" until %s, unless a sync confirms it",
                    clock_text(anchor->until_unix_s[i], until));
         }
         printf("\n");

@@ -72,6 +72,50 @@ static bool read_file(struct ctl_settings *settings) {
                      settings->path);
         return false;
     }
+    settings->latest = json_incref(settings->saved);
+    return true;
+}
+
+/* A later run may start in another directory. Symbolic links stay as they are. */
+static json_t *absolute(const char *text) {
+    char buffer[PATH_MAX];
+    char dir[PATH_MAX];
+    const char *path = ctl_path(text, buffer);
+    if (path[0] == '/') {
+        return json_string(path);
+    }
+    return getcwd(dir, sizeof(dir)) == NULL ? NULL : json_sprintf("%s/%s", dir, path);
+}
+
+static void found_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
+    (void)file;
+    (void)share_path;
+    *(bool *)ctx = true;
+}
+
+bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named) {
+    const json_t *remembered = json_object_get(settings->latest, "out");
+    const char *dir = json_string_value(remembered);
+    json_auto_t *path = named == NULL ? NULL : absolute(named);
+    bool has_share = false;
+    if (dir == NULL || (named != NULL && !json_equal(path, remembered))) {
+        return true;
+    }
+    if (!ctl_share_folder_walk(dir, &has_share, found_cb)) {
+        return false;
+    }
+    const char *state = ctl_share_is_folder(dir) ? "has lost its shares" : "is missing";
+    if (!has_share && named == NULL) {
+        ctl_complain("your folder %s %s. Mount its medium, or restore it from your second copy. To "
+                     "start a new folder, name it with --out.",
+                     dir, state);
+        return false;
+    }
+    if (!has_share) {
+        ctl_warn(
+            "warning: your folder %s %s. If its medium is not mounted, mount it and sync again.",
+            dir, state);
+    }
     return true;
 }
 
@@ -88,15 +132,10 @@ enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_optio
         o->where.rpc_url = saved_text(settings, "rpc_url");
         o->cluster.names_rpc_url = false;
     }
-    if (o->out == NULL) {
-        o->out = saved_text(settings, "out");
-        /* A new folder in the place of an unmounted medium would pass for the custodian's copy. */
-        if (o->out != NULL && !ctl_share_is_folder(o->out)) {
-            ctl_complain("your folder %s is missing. Bring it back, or name another with --out.",
-                         o->out);
-            return CTL_OTHER;
-        }
+    if (!ctl_settings_check_folder(settings, o->out)) {
+        return CTL_OTHER;
     }
+    o->out = o->out != NULL ? o->out : saved_text(settings, "out");
     if (o->where.identity == NULL || o->out == NULL || o->where.rpc_url == NULL) {
         ctl_complain("until it has succeeded once, custodian sync needs --identity KEY, --out DIR, "
                      "and --rpc-url with a server of your own choice.");
@@ -112,26 +151,33 @@ enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_optio
     return CTL_DONE;
 }
 
-/* A later run may start in another directory. Symbolic links stay as they are. */
-static json_t *absolute(const char *text) {
-    char buffer[PATH_MAX];
-    char dir[PATH_MAX];
-    const char *path = ctl_path(text, buffer);
-    if (path[0] == '/') {
-        return json_string(path);
+enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
+                                         const struct ctl_saved_share *share) {
+    const json_t *ids = json_object_get(settings->latest, "shares");
+    if (share->id[0] == '\0') {
+        return CTL_SHARE_UNCHANGED;
     }
-    return getcwd(dir, sizeof(dir)) == NULL ? NULL : json_sprintf("%s/%s", dir, path);
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        if (id != NULL && strcmp(id, share->id) == 0) {
+            return share->is_new ? CTL_SHARE_LOST : CTL_SHARE_UNCHANGED;
+        }
+    }
+    /* Settings of 0.4.0 list no shares. */
+    return ids != NULL || share->is_new ? CTL_SHARE_NEW : CTL_SHARE_UNCHANGED;
 }
 
-bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_options *o) {
+bool ctl_settings_save(struct ctl_settings *settings, const struct ctl_options *o,
+                       const struct ctl_receipt *receipt) {
     json_auto_t *now =
-        json_pack("{s:o,s:s*,s:o,s:s}", "identity", absolute(o->where.identity), "recipient",
-                  o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url);
-    if (json_equal(now, settings->saved)) {
+        json_pack("{s:o,s:s*,s:o,s:s,s:[s,s]}", "identity", absolute(o->where.identity),
+                  "recipient", o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url,
+                  "shares", receipt->current.id, receipt->pending.id);
+    if (json_equal(now, settings->latest)) {
         return true;
     }
     if (settings->saved != NULL &&
-        !json_equal(json_object_get(now, "out"), json_object_get(settings->saved, "out"))) {
+        !json_equal(json_object_get(now, "out"), json_object_get(settings->latest, "out"))) {
         ctl_warn("warning: your folder was %s, and its shares stay there. Later shares go to %s.",
                  saved_text(settings, "out"), o->out);
     }
@@ -140,6 +186,9 @@ bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_opt
     if (!is_saved) {
         ctl_complain("your settings could not be written to %s: %s.", settings->path,
                      text == NULL ? "a path is not valid UTF-8" : strerror(errno));
+    } else {
+        json_decref(settings->latest);
+        settings->latest = json_incref(now);
     }
     ctl_free(text);
     return is_saved;
@@ -147,5 +196,7 @@ bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_opt
 
 void ctl_settings_close(struct ctl_settings *settings) {
     json_decref(settings->saved);
+    json_decref(settings->latest);
     settings->saved = NULL;
+    settings->latest = NULL;
 }

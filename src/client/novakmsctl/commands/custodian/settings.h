@@ -1,22 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What custodian sync remembers about a cluster, in a file beside its anchor: the key, the folder and the RPC
- * server. Nothing in it decides which code is accepted. Each function prints any error. One thread. */
+/* What custodian sync remembers about a cluster, in a file beside its anchor: the key, the folder, the RPC
+ * server, and the digests of the last shares. Nothing in it decides which code is accepted.
+ * Each function prints any error. One thread. */
 #pragma once
 
 #include <jansson.h>
 
+#include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/trust/anchor.h"
 
 /* A zeroed struct is closed. */
 struct ctl_settings {
     char path[PATH_MAX];
     char registry[WALLET_TEXT_BYTES];
-    json_t *saved; /* NULL: there is no file. */
+    json_t *saved;  /* As read at the start. NULL: there was no file. */
+    json_t *latest; /* As last read or written. */
 };
 
 /* Completes the options from the file of the cluster that they name, or else of the user's only anchor. The
  * options then borrow from *settings. Returns the exit code. */
 enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_options *o);
-/* Writes the completed options to the file, unless it has them. Returns false on an error. */
-bool ctl_settings_save(const struct ctl_settings *settings, const struct ctl_options *o);
+/* Returns false if the remembered folder has no share, like the mount point of an unmounted medium. `named` is --out,
+ * or NULL. If it names that folder, the error is only a warning; any other folder passes. */
+bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named);
+
+enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };
+/* Compares a fetched share with those of the last successful sync. */
+enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
+                                         const struct ctl_saved_share *share);
+/* Writes the completed options and the receipt's shares to the file, unless it has them. Returns false on an error. */
+bool ctl_settings_save(struct ctl_settings *settings, const struct ctl_options *o,
+                       const struct ctl_receipt *receipt);
 void ctl_settings_close(struct ctl_settings *settings);

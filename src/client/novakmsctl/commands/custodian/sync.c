@@ -9,9 +9,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "novakms/v1/approval.pb-c.h"
+#include "custody/custody.h"
 #include "novakmsctl/commands/custodian/settings.h"
 #include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/commands/recovery/vouch.h"
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
@@ -33,7 +34,7 @@ struct progress {
     uint64_t approved_count;
     uint64_t generation;
     uint64_t pending;
-    uint64_t has_threshold;
+    uint64_t has_spare_share;
     uint64_t needs_shares;
 };
 
@@ -48,13 +49,16 @@ struct sync {
     struct client_measurements
         approved; /* Entries that lapse, and have had a threshold of approvals. */
     json_t *dropped;
-    bool lapses; /* The share's code is such an entry, but was not seen with that threshold. */
+    bool lapses;      /* The share's code is such an entry, but was not seen with that threshold. */
+    bool awaits_code; /* A live version has such an entry, which only an old node can confirm. */
     bool keeps_revoked;
     bool has_warned;  /* Of the revoked code. */
     bool keeps_older; /* At the last successful fetch, older shares were not obsolete yet. */
+    bool is_copy_outdated;
+    bool has_synced; /* In this run, so the settings name its folder. */
     bool is_ready;
     bool needs_decision;
-    char line[LINE_BYTES]; /* The last line of the output. */
+    char line[LINE_BYTES]; /* The decision. */
 };
 
 static void sync_close(struct sync **s) {
@@ -105,11 +109,13 @@ static enum ctl_exit drop_revoked(struct sync *s) {
     struct ctl_anchor_change change = { .kind = CTL_ANCHOR_REMOVE };
     bool has_successor = false;
     s->progress.live_count = 0;
+    s->awaits_code = false;
     for (size_t i = 0; i < trust->accepted.count; i++) {
         const enum standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
         s->progress.live_count += standing == LIVE ? 1 : 0;
-        has_successor = has_successor ||
-                        (standing != RETIRED && !ctl_trust_lapses(trust, trust->accepted.at[i]));
+        const bool lapses = ctl_trust_lapses(trust, trust->accepted.at[i]);
+        s->awaits_code = s->awaits_code || (standing == LIVE && lapses);
+        has_successor = has_successor || (standing != RETIRED && !lapses);
         if (standing == RETIRED) {
             memcpy(change.measurements.at[change.measurements.count++], trust->accepted.at[i],
                    ATTESTATION_MEASUREMENT_BYTES);
@@ -160,31 +166,7 @@ static void note_node(struct sync *s, const struct ctl_node *node) {
     p->version_id = version_id;
     p->generation = generations->newest > p->generation ? generations->newest : p->generation;
     p->pending = generations->pending > p->pending ? generations->pending : p->pending;
-    p->has_threshold = count >= state->needed;
-}
-
-/* Code that lapses can claim to have joined. Only code that was accepted for good can vouch for it. */
-static void note_approvals(struct sync *s, const struct ctl_node *node) {
-    const struct ctl_trust *trust = s->options.trust;
-    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(node);
-    const Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
-    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
-    if (state == NULL || !state->requires_approval || s->progress.live_count < 2 ||
-        !client_measurements_have(&trust->accepted, node->measurement) ||
-        ctl_trust_lapses(trust, node->measurement)) {
-        return;
-    }
-    ctl_node_call_approval(s->nodes, node, &request.base, &answer);
-    const Novakms__V1__ListApprovalsResponse *list = (const void *)answer.message;
-    for (size_t i = 0; list != NULL && i < list->n_approvals; i++) {
-        const ProtobufCBinaryData code = list->approvals[i]->measurement;
-        if (code.len == ATTESTATION_MEASUREMENT_BYTES &&
-            list->approvals[i]->approved_until_unix_s != 0 && ctl_trust_lapses(trust, code.data) &&
-            !client_measurements_have(&s->approved, code.data) &&
-            s->approved.count < CLIENT_MEASUREMENT_COUNT_MAX) {
-            memcpy(s->approved.at[s->approved.count++], code.data, code.len);
-        }
-    }
+    p->has_spare_share = count >= custody_safe_count(state->needed, (uint32_t)state->n_custodians);
 }
 
 static void note_unaccepted(struct sync *s) {
@@ -229,7 +211,9 @@ static enum ctl_exit look(struct sync *s) {
     }
     for (size_t i = 0; i < s->nodes->count; i++) {
         note_node(s, &s->nodes->at[i]);
-        note_approvals(s, &s->nodes->at[i]);
+    }
+    if (s->progress.live_count > 1) {
+        ctl_vouch_collect(o, s->nodes, &s->approved);
     }
     s->progress.approved_count = s->approved.count;
     return code;
@@ -237,21 +221,37 @@ static enum ctl_exit look(struct sync *s) {
 
 /* ---- The work ---- */
 
+/* Reports at once, and before the settings record the share, so that an interruption loses no notice. */
+static void note_share(struct sync *s, const struct ctl_saved_share *share) {
+    const enum ctl_share_news news = ctl_settings_compare(&s->settings, share);
+    if (news == CTL_SHARE_LOST) {
+        ctl_warn("warning: %s lacked a share that an earlier sync had saved, so it was fetched "
+                 "again. Compare the folder with your second copy: older shares cannot be fetched.",
+                 s->options.out);
+    } else if (news == CTL_SHARE_NEW) {
+        ctl_warn("%s has a new share, which your second copy lacks.", s->options.out);
+        s->is_copy_outdated = true;
+    }
+}
+
 static enum ctl_exit fetch_and_check(struct sync *s) {
     const struct ctl_options *o = &s->options;
     json_decref(s->receipt.obsolete);
     s->receipt = (struct ctl_receipt){ 0 };
     enum ctl_exit code = ctl_recovery_fetch_quietly(o, s->nodes, &s->receipt);
+    note_share(s, &s->receipt.current);
+    note_share(s, &s->receipt.pending);
     if (code == CTL_DONE && client_measurements_have(&s->approved, s->receipt.node->measurement)) {
-        code = ctl_recovery_confirm_code(o, s->receipt.node);
+        code = ctl_vouch_confirm(o, s->receipt.node, &s->approved);
         code = code == CTL_DONE ? drop_revoked(s) : code;
     }
     s->lapses = code == CTL_DONE && ctl_trust_lapses(o->trust, s->receipt.node->measurement);
     code = s->lapses ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_check_quietly(o, s->nodes, o->out) : code;
-    code = code == CTL_DONE && !ctl_settings_save(&s->settings, o) ? CTL_OTHER : code;
+    code = code == CTL_DONE && !ctl_settings_save(&s->settings, o, &s->receipt) ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
+    s->has_synced = s->has_synced || s->is_ready;
     s->keeps_older = s->is_ready ? s->receipt.keep.code != STATUS_OK : s->keeps_older;
     return code;
 }
@@ -269,7 +269,10 @@ static void conclude(struct sync *s) {
     const struct progress *p = &s->progress;
     const size_t obsolete_count = s->is_ready ? json_array_size(s->receipt.obsolete) : 0;
     s->needs_decision = true;
-    if (p->needs_shares != 0 && p->version_id == 0) {
+    if (s->receipt.has_forked) {
+        SAY(s, "Decide: the cluster has forked. Find out which branch is real, as in "
+               "docs/operators/runbooks/generations.md.");
+    } else if (p->needs_shares != 0 && p->version_id == 0) {
         SAY(s, "Decide: the nodes ask for shares. If the operator confirms the loss, submit yours "
                "with `novakmsctl recovery give`.");
     } else if (p->unaccepted_id != 0) {
@@ -278,22 +281,20 @@ static void conclude(struct sync *s) {
             "have verified it, run `novakmsctl %s 0xMEASUREMENT`.",
             p->unaccepted_id, ctl_recovery_has_approval(s->nodes) ? "approve" : "anchor add");
     } else if (s->lapses) {
-        SAY(s, "Decide: your approval of the serving code will lapse, and no older node confirms "
-               "that a threshold has approved it. If the other custodians do, run `novakmsctl "
-               "anchor add 0xMEASUREMENT`.");
+        SAY(s, "Decide: " CTL_UNVOUCHED_TEXT);
     } else if (obsolete_count > 0) {
         SAY(s, "Decide: destroy the obsolete shares above, with all their copies, once you have a "
                "second copy of this folder.");
     } else {
         s->needs_decision = false;
-        SAY(s, "%s", s->is_ready ? "Nothing to do." : "");
     }
 }
 
 /* Returns what is in progress, or NULL. */
 static const char *awaited(const struct sync *s) {
     const struct progress *p = &s->progress;
-    if (p->unaccepted_id != 0 || (p->needs_shares != 0 && p->version_id == 0)) {
+    if (s->receipt.has_forked || p->unaccepted_id != 0 ||
+        (p->needs_shares != 0 && p->version_id == 0)) {
         return NULL;
     }
     if (p->pending != 0) {
@@ -303,21 +304,39 @@ static const char *awaited(const struct sync *s) {
         return p->live_count > 0 ? "a node of the code that you accept" : NULL;
     }
     if (p->live_count > 1) {
-        return "the end of the upgrade, which is the revocation of the other version";
+        return s->awaits_code
+                   ? "the admission of the code that you have approved"
+                   : "the end of the upgrade, which is the revocation of the other version";
     }
     return s->keeps_older ? "the step that makes your older shares obsolete" : NULL;
 }
 
+static void print_tasks(const struct sync *s) {
+    if (s->is_copy_outdated) {
+        printf("Update your second copy of this folder.\n");
+    }
+    if (awaited(s) != NULL) {
+        printf("Run this command again after %s%s.\n", awaited(s),
+               s->awaits_code ? ", and before the last old node stops" : "");
+    }
+    if (s->needs_decision) {
+        printf("%s\n", s->line);
+    } else if (!s->is_copy_outdated && awaited(s) == NULL) {
+        printf("Nothing to do.\n");
+    }
+}
+
 static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
     const json_t *obsolete = s->is_ready ? s->receipt.obsolete : NULL;
-    if (s->line[0] == '\0') {
+    if (!s->is_ready && !s->needs_decision) {
         return code;
     }
     if (s->options.json) {
         code = ctl_json_print(json_pack(
-            "{s:b,s:s?,s:s?,s:O,s:o}", "is_ready", s->is_ready, "decision",
+            "{s:b,s:s?,s:s?,s:O,s:o,s:b}", "is_ready", s->is_ready, "decision",
             s->needs_decision ? s->line : NULL, "in_progress", awaited(s), "dropped", s->dropped,
-            "obsolete", obsolete == NULL ? json_array() : json_deep_copy(obsolete)));
+            "obsolete", obsolete == NULL ? json_array() : json_deep_copy(obsolete),
+            "is_copy_outdated", s->is_copy_outdated));
         return code == CTL_DONE && s->needs_decision ? CTL_OTHER : code;
     }
     if (s->is_ready) {
@@ -334,10 +353,7 @@ static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
         ctl_print_text(stdout, json_string_value(json_array_get(obsolete, i)));
         printf("\n");
     }
-    if (awaited(s) != NULL) {
-        printf("Run this command again after %s.\n", awaited(s));
-    }
-    printf("%s\n", s->line);
+    print_tasks(s);
     return s->needs_decision ? CTL_OTHER : CTL_DONE;
 }
 
@@ -368,11 +384,18 @@ static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
     struct progress done = s->progress;
     struct streak streak = { 0 };
     const char *shown = NULL;
+    if (s->is_ready && awaited(s) == NULL && s->progress.unaccepted_id == 0) {
+        ctl_warn(
+            "no upgrade or rotation is in progress, and --wait does not wait for one to start.");
+    }
     while (awaited(s) != NULL && clock_mono_ms() < deadline_at_ms) {
         warn_of_revoked(s); /* The wait may be interrupted. */
         if (shown != awaited(s) && !s->options.json) {
             shown = awaited(s);
-            printf("Waiting for %s. You can interrupt this command, and repeat it later.\n", shown);
+            printf("Waiting for %s. %s.\n", shown,
+                   s->awaits_code
+                       ? "If you interrupt this command, repeat it before the last old node stops"
+                       : "You can interrupt this command, and repeat it later");
             (void)fflush(stdout);
         }
         (void)sleep(streak.idle_count < PAUSE_S_MAX ? streak.idle_count + 1 : PAUSE_S_MAX);
@@ -393,6 +416,10 @@ static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
             continue;
         } else if (streak.retry_count > RETRY_COUNT_MAX) {
             break;
+        }
+        if (s->has_synced && !ctl_settings_check_folder(&s->settings, NULL)) {
+            s->is_ready = false;
+            return CTL_OTHER;
         }
         done = s->progress;
         code = fetch_and_check(s);

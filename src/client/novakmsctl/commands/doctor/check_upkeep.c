@@ -109,7 +109,11 @@ static void advise_rotation(struct ctl_item *item, const struct ctl_instance *no
             ? "Next, the custodians fetch their new shares."
             : "Next, KMSRegistry's owner sends the transaction that `rotate --status` prints.");
     if (node->pending_count < node->custodian_count) {
-        ctl_item_sync(item);
+        if (node->pending_count == node->threshold) {
+            ctl_item_advise(item,
+                            "No new share is spare, so wait for another custodian if you can.");
+        }
+        ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync --wait");
     }
 }
 
@@ -162,6 +166,7 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     ctl_item_advise(
         item,
         "Those who have a share add --text with its newest text, which rules out another cluster.");
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync --wait");
     return true;
 }
 
@@ -207,6 +212,27 @@ static void report_unready(struct ctl_report *r, enum ctl_topic topic, const cha
         ctl_item_advise(item, "Each of them syncs, and does what the command's last line says.");
         ctl_item_sync(item);
     }
+}
+
+bool ctl_check_synced(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
+    const struct ctl_set working = ctl_of_version(s, version_id, IS_WORKING);
+    if (working.count == 0 || s->ignores[TOPIC_NOT_READY]) {
+        return false;
+    }
+    const struct ctl_instance *node = &s->at[ctl_set_first(&working)];
+    const char *unfetched = s->ignores[TOPIC_SHARE_MISSING] ? "" : node->awaited;
+    const char *names = node->outdated[0] != '\0' ? node->outdated : unfetched;
+    if (names[0] == '\0') {
+        return false;
+    }
+    struct ctl_item *item = ctl_report_add(
+        r, names == unfetched ? TOPIC_SHARE_MISSING : TOPIC_NOT_READY, NULL,
+        "These custodians have not synced with version %" PRIu64 ": %s.", version_id, names);
+    ctl_item_advise(item, "Each of them syncs before the last old node stops, because only an old "
+                          "node can confirm their approval. To go on without them, add --ignore "
+                          "custodian-not-ready; they then need `anchor add`.");
+    ctl_item_sync(item);
+    return true;
 }
 
 /* What the custodians and the owner owe once a version serves. */

@@ -45,6 +45,8 @@ bool ctl_check_backup(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports a list of custodians that cannot recover the secret; with wants_all, also a single missing share. */
 bool ctl_check_shares(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id,
                       bool wants_all);
+/* Reports custodians whose approval of the version would lapse if the old nodes stopped now. */
+bool ctl_check_synced(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
 
 /* ---- Whether it will keep reading the chain (check_sources.c) ---- */
 

@@ -179,6 +179,19 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
     (void)ctl_offer_stops(item, p->s, set);
 }
 
+/* Returns true if the set has the last nodes that can confirm a custodian's approval. A vulnerable version does not
+ * wait for that. Neither does a rollback, because a sync follows the newest version. */
+static bool has_last_voucher(const struct plan *p, const struct ctl_set *set) {
+    const struct ctl_set vouchers =
+        ctl_set_without(ctl_select(p->s, IS_WORKING | REQUIRES_APPROVAL, IS_LEAVING), p->upgraded);
+    for (size_t i = 0; i < p->s->count; i++) {
+        if (vouchers.has[i] && (!set->has[i] || p->s->at[i].version_id > p->version_id)) {
+            return false;
+        }
+    }
+    return vouchers.count > 0 && !p->s->is_vulnerable;
+}
+
 static void retire(const struct plan *p, unsigned spare_count) {
     struct ctl_set set = choose_leavers(p, spare_count);
     if (set.count == 0) {
@@ -197,7 +210,9 @@ static void retire(const struct plan *p, unsigned spare_count) {
         }
         return;
     }
-    report_stop(p, &set);
+    if (!has_last_voucher(p, &set) || !ctl_check_synced(p->s, p->r, p->version_id)) {
+        report_stop(p, &set);
+    }
 }
 
 /* Old nodes may fail these checks: that is a reason to replace them. */

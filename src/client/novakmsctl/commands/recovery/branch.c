@@ -11,37 +11,6 @@
 #include "novakmsctl/common/output.h"
 #include "registry/chain_generations.h"
 
-/* Returns true if `ancestor` is the hash `from`, or the entries lead down to it. The walk ends at the root,
- * because the contract accepts an entry with the root's hash and any parent. */
-static bool descends(const struct generation_list *entries, const uint8_t *root,
-                     const uint8_t *from, const uint8_t *ancestor) {
-    for (size_t i = entries->count;
-         i > 0 && !generation_hash_equal(from, ancestor) && !generation_hash_equal(from, root);
-         i--) {
-        const struct generation_entry *entry = &entries->at[i - 1];
-        from = generation_hash_equal(entry->hash, from) ? entry->parent_hash : from;
-    }
-    return generation_hash_equal(from, ancestor);
-}
-
-/* Returns true if the share's generation is an ancestor or a descendant of `newest`. */
-static bool is_on_branch(const struct ctl_share_file *file, const struct generation_list *chain,
-                         const uint8_t *root, const uint8_t *newest) {
-    if (file->proof.is_whole) {
-        const uint8_t *hash = share_text_secret(&file->fields);
-        return descends(&file->lineage, root, hash, newest) || descends(chain, root, newest, hash);
-    }
-    /* Without an authentic text, the share may be of any generation. */
-    for (size_t i = 0; i < chain->count; i++) {
-        const uint8_t *hash = chain->at[i].hash;
-        if (descends(chain, root, hash, root) && !descends(chain, root, hash, newest) &&
-            !descends(chain, root, newest, hash)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool copy_exact(uint8_t *out, size_t len, ProtobufCBinaryData in) {
     if (in.len == len) {
         memcpy(out, in.data, len);
@@ -73,6 +42,7 @@ struct verdict {
 static RC judge(const struct ctl_options *o, const struct ctl_node *node,
                 const struct ctl_share_file *file, struct verdict *verdict, struct status *why) {
     const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(node);
+    const struct custody_share share = ctl_share_describe(&file->fields, &file->lineage);
     struct share_text cluster = file->fields;
     TRY(name_contracts(o, node, &cluster, why));
     struct chain_generations *seen = malloc(sizeof(*seen));
@@ -94,7 +64,8 @@ static RC judge(const struct ctl_options *o, const struct ctl_node *node,
                                     ? own->newest_hash.data
                                     : seen->latest.at[own->newest - 1].hash;
         verdict->is_on_branch =
-            verdict->is_on_branch && is_on_branch(file, &seen->latest, cluster.secret_hash, newest);
+            verdict->is_on_branch && custody_may_give(file->proof.is_whole ? &share : NULL,
+                                                      &seen->latest, cluster.secret_hash, newest);
         verdict->is_confirmed =
             verdict->is_confirmed && generation_hash_equal(newest, o->recovery.confirmed_hash);
     }
@@ -120,12 +91,13 @@ enum ctl_exit ctl_branch_check(const struct ctl_options *o, const struct ctl_nod
         return CTL_UNAVAILABLE;
     }
     if (!verdict.is_on_branch && !verdict.is_confirmed) {
-        ctl_complain("%s uses generation %" PRIu32
-                     ", which may be on another branch than this share. An attacker may have made "
-                     "it. Read docs/operators/runbooks/generations.md, and add "
-                     "--confirm-generation with that generation's hash, only from your own records "
-                     "of real rotations. Nothing was given.",
-                     node->server, newest);
+        ctl_complain(
+            "%s uses generation %" PRIu32
+            ", which may be on another branch than this share: the cluster has forked. "
+            "An attacker may have made it. Read docs/operators/runbooks/generations.md, and add "
+            "--confirm-generation with that generation's hash, only from your own records "
+            "of real rotations. Nothing was given.",
+            node->server, newest);
         return CTL_PERMISSION;
     }
     *is_confirmed = verdict.is_confirmed;

@@ -12,7 +12,7 @@
 #include "novakmsctl/common/output.h"
 #include "registry/chain_generations.h"
 
-#define FETCH "Run `novakmsctl recovery fetch`"
+#define SYNC "Run `novakmsctl custodian sync`"
 
 enum problem {
     NO_SHARE,
@@ -33,22 +33,22 @@ static const struct {
     const char *action;
 } problems[PROBLEM_COUNT] = {
     [NO_SHARE] = { "no_share", "The folder has no share, with its text, of the secret on chain.",
-                   FETCH ", or use another copy of the folder." },
+                   SYNC ", or use another copy of the folder." },
     [UNUSABLE] = { "unusable", "A share or its text is damaged, or your key does not open it.",
-                   "Check the key. " FETCH ", or use another copy of the folder." },
+                   "Check the key. " SYNC ", or use another copy of the folder." },
     [REGISTRY] = { "registry",
                    "KMSRegistry contradicts the share's text, so the share would not be given.",
                    "Ask the owner of KMSRegistry why it was changed." },
     [OLD_GENERATION] = { "old_generation", "The chain has a newer generation than the folder.",
-                         FETCH "." },
+                         SYNC "." },
     [OLD_LIST] = { "old_list", "The nodes hand out another share, as after a change of custodians.",
-                   FETCH ", and keep your old share." },
+                   SYNC ", and keep your old share." },
     [NO_PENDING] = { "no_pending", "The folder lacks the share that a rotation has prepared.",
-                     FETCH "." },
+                     SYNC "." },
     [CODE] = { "code", "The share would not be given to the code that runs now.",
                "Update your anchor from your own records; see docs/operators/custodian.md." },
     [LAPSES] = { "anchor_lapses", "Your anchor's entry for the running code will lapse.",
-                 "Run `novakmsctl custodian sync`." },
+                 SYNC "." },
     [THRESHOLD] = { "threshold", "Fewer custodians than the threshold have fetched this share.",
                     "`novakmsctl recovery status` shows who has to fetch." },
 };
@@ -287,6 +287,12 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes, c
     code = code == CTL_DONE ? ctl_folder_choose(&c->folder, &o->where.rpc_url, 1) : code;
     if (code != CTL_DONE && c->folder.newest == NULL) {
         return code;
+    }
+    if (c->folder.fork != NULL) {
+        ctl_warn("warning: the cluster has forked: %s and %s are on different branches, so "
+                 "`recovery give` needs a share's file, not this folder. See "
+                 "docs/operators/runbooks/generations.md.",
+                 c->folder.fork->path, c->folder.newest->path);
     }
     const enum ctl_exit examined = examine(c, nodes);
     return tell_cb(c, examined == CTL_DONE ? code : examined);

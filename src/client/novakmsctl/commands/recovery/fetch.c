@@ -14,10 +14,12 @@
 #include "base/text.h"
 #include "crypto/sha256.h"
 #include "novakmsctl/commands/recovery/custody.h"
+#include "novakmsctl/commands/recovery/fork.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/commands/recovery/obsolete.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/commands/recovery/share_file.h"
+#include "novakmsctl/commands/recovery/vouch.h"
 #include "novakmsctl/common/output.h"
 
 /* A node that has just joined needs some seconds to verify its own attestation. */
@@ -38,6 +40,7 @@ struct fetched {
     struct share_proof proof;
     struct ctl_receipt receipt;
     struct place place;
+    struct ctl_saved_share saved;
 };
 
 /* One run. Too large for the stack. */
@@ -54,6 +57,7 @@ struct fetching {
     struct fetched pending;
     struct ctl_share_file there; /* Scratch for a text in the folder. */
     struct place other;
+    bool has_forked;
 };
 
 /* ---- The current list ---- */
@@ -293,6 +297,8 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                      strerror(fits ? errno : ENAMETOOLONG));
         return false;
     }
+    hex_encode((struct span){ text->digests[text->number - 1], SHA256_BYTES }, fetched->saved.id);
+    fetched->saved.is_new = access(place->share, F_OK) != 0;
     return is_free(f, dir, fetched, share, &keeps_text) &&
            (keeps_text || write_one(place->text, span_str(answer->text))) &&
            write_one(place->share, (struct span){ answer->share.data, answer->share.len });
@@ -356,7 +362,13 @@ static enum ctl_exit open_and_save(struct fetching *f, const share_answer *answe
         sha256((struct span){ opened.ptr, opened.len }, proof).err != E_OK) {
         return CTL_OTHER;
     }
-    const enum ctl_exit code = check_origin(f, out);
+    enum ctl_exit code = check_origin(f, out);
+    if (code == CTL_DONE) {
+        const struct ctl_fork_offer offer = { f->node->server, &out->text, &out->lineage,
+                                              out == &f->pending };
+        code = ctl_fork_check(f->options, f->dir, &offer);
+        f->has_forked = code == CTL_PERMISSION;
+    }
     return code == CTL_DONE && !save(f, answer, out, bare) ? CTL_OTHER : code;
 }
 
@@ -415,21 +427,16 @@ static enum ctl_exit fetch_pending(struct fetching *f) {
                                   : keep(f, (const share_answer *)answer.message, &f->pending);
 }
 
-enum ctl_exit ctl_recovery_confirm_code(const struct ctl_options *o, const struct ctl_node *node) {
-    struct ctl_trust *trust = o->trust;
-    struct ctl_anchor_change change = { .kind = CTL_ANCHOR_CONFIRM, .measurements.count = 1 };
-    char hex[3 + 2 * ATTESTATION_MEASUREMENT_BYTES];
-    if (!ctl_trust_lapses(trust, node->measurement)) {
+static enum ctl_exit confirm_code(const struct fetching *f) {
+    struct client_measurements vouched = { 0 };
+    if (!ctl_trust_lapses(f->options->trust, f->node->measurement)) {
         return CTL_DONE;
     }
-    memcpy(change.measurements.at[0], node->measurement, sizeof(node->measurement));
-    if (!ctl_anchor_change(o, &trust->cluster, &change, &trust->anchor)) {
-        ctl_warn("The share is saved, but the anchor's entry for this code will lapse.");
-        return CTL_OTHER;
+    ctl_vouch_collect(f->options, f->nodes, &vouched);
+    if (!client_measurements_have(&vouched, f->node->measurement)) {
+        ctl_warn("warning: " CTL_UNVOUCHED_TEXT);
     }
-    ctl_warn("your anchor now keeps %s, which you have approved.",
-             ctl_hex_text((struct span){ node->measurement, sizeof(node->measurement) }, hex));
-    return CTL_DONE;
+    return ctl_vouch_confirm(f->options, f->node, &vouched);
 }
 
 /* ---- What to keep ---- */
@@ -520,6 +527,8 @@ static enum ctl_exit write_receipt(const struct fetching *f, struct ctl_receipt 
     const struct ctl_successor successor = { f->node, &f->current.text, &f->current.lineage };
     json_auto_t *ancestors = ctl_successor_list_ancestors(&successor, f->dir);
     *out = f->current.receipt;
+    out->current = f->current.saved;
+    out->pending = f->pending.saved;
     out->obsolete = f->pending.text.count == 0 && json_array_size(ancestors) > 0
                         ? list_obsolete(f, &out->keep)
                         : json_array();
@@ -613,9 +622,11 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes,
     code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &key, f->dir) : code;
     code = code == CTL_DONE ? ctl_recovery_ask(o, nodes) : code;
     code = code == CTL_DONE ? fetch(f) : code;
-    code = code == CTL_DONE && receipt == NULL ? ctl_recovery_confirm_code(o, f->node) : code;
+    code = code == CTL_DONE && receipt == NULL ? confirm_code(f) : code;
     if (code == CTL_DONE) {
         code = receipt == NULL ? tell(f) : write_receipt(f, receipt);
+    } else if (receipt != NULL) {
+        receipt->has_forked = f->has_forked;
     }
     free(f);
     return code;

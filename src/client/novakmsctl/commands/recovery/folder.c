@@ -13,13 +13,46 @@
 
 /* ---- Listing ---- */
 
+enum ctl_exit ctl_folder_fill(struct ctl_folder *folder, const char *dir, void *ctx,
+                              void (*visit_cb)(void *ctx, struct ctl_share_file *file,
+                                               const char *share_path)) {
+    *folder =
+        (struct ctl_folder){ .at = calloc(SHARE_COUNT_MAX, sizeof(*folder->at)),
+                             .described = calloc(SHARE_COUNT_MAX, sizeof(*folder->described)) };
+    if (folder->at == NULL || folder->described == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    if (!ctl_share_folder_walk(dir, ctx, visit_cb)) {
+        return CTL_OTHER;
+    }
+    if (folder->is_full) {
+        ctl_complain("%s has more than %u shares: move the oldest away.", dir, SHARE_COUNT_MAX);
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+struct ctl_folder_share *ctl_folder_add(struct ctl_folder *folder,
+                                        const struct ctl_share_file *file, const char *share_path) {
+    folder->is_full = folder->count == SHARE_COUNT_MAX;
+    if (folder->is_full) {
+        return NULL;
+    }
+    struct ctl_folder_share *share = &folder->at[folder->count];
+    share->text = file->fields;
+    share->lineage = file->lineage;
+    text_copy(share_path, share->path, PATH_MAX);
+    folder->described[folder->count++] = ctl_share_describe(&share->text, &share->lineage);
+    return share;
+}
+
 struct listing {
     struct ctl_folder *folder;
     const struct ctl_key *key;
     struct ctl_cluster named; /* By the options. */
     struct ctl_cluster found;
     bool is_ambiguous;
-    bool is_full;
 };
 
 static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
@@ -37,13 +70,10 @@ static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_pa
             share_path);
         return;
     }
-    listing->is_full = folder->count == SHARE_COUNT_MAX;
-    if (listing->is_full) {
+    struct ctl_folder_share *share = ctl_folder_add(folder, file, share_path);
+    if (share == NULL) {
         return;
     }
-    struct ctl_folder_share *share = &folder->at[folder->count++];
-    share->text = text;
-    text_copy(share_path, share->path, PATH_MAX);
     share->is_damaged =
         !ctl_share_file_open(file, listing->key, share_path) || file->proof.is_altered;
     if (share->is_damaged) {
@@ -62,17 +92,9 @@ static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_pa
 enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_options *o,
                               const struct ctl_key *key, const char *dir) {
     struct listing listing = { .folder = folder, .key = key, .named = ctl_cluster_of_options(o) };
-    *folder = (struct ctl_folder){ .at = calloc(SHARE_COUNT_MAX, sizeof(*folder->at)) };
-    if (folder->at == NULL) {
-        ctl_complain("out of memory.");
-        return CTL_OTHER;
-    }
-    if (!ctl_share_folder_walk(dir, &listing, list_cb)) {
-        return CTL_OTHER;
-    }
-    if (listing.is_full) {
-        ctl_complain("%s has more than %u shares: move the oldest away.", dir, SHARE_COUNT_MAX);
-        return CTL_OTHER;
+    const enum ctl_exit code = ctl_folder_fill(folder, dir, &listing, list_cb);
+    if (code != CTL_DONE) {
+        return code;
     }
     if (listing.is_ambiguous ||
         (folder->count > folder->damaged_count && listing.found.kms_app_id == 0)) {
@@ -89,6 +111,7 @@ enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_option
 
 void ctl_folder_close(struct ctl_folder *folder) {
     free(folder->at);
+    free(folder->described);
     *folder = (struct ctl_folder){ 0 };
 }
 
@@ -101,48 +124,75 @@ RC ctl_share_read_generations(const char *url, const struct share_text *text,
     return chain_read_generations(chain, seen, why);
 }
 
-static RC look_up(const char *url, const struct share_text *text, bool *is_on_chain,
-                  struct status *why) {
-    AUTO(chain_close) struct chain *chain = NULL;
-    struct chain_cluster cluster;
-    TRY(ctl_witness_open(&chain, url, text, why));
-    TRY(chain_read_cluster(chain, &cluster, why));
-    *is_on_chain =
-        cluster.is_same_app && generation_hash_equal(cluster.secret_hash, text->secret_hash);
-    if (!*is_on_chain || text->generation == 0) {
-        return OK;
-    }
+RC ctl_share_find_entry(const char *url, const struct share_text *text, bool *is_listed,
+                        struct status *why) {
     struct chain_generations *seen = calloc(1, sizeof(*seen));
     ENSURE(seen != NULL, NOMEM);
-    const struct rc rc = chain_read_generations(chain, seen, why);
-    *is_on_chain =
+    const struct rc rc = ctl_share_read_generations(url, text, seen, why);
+    *is_listed =
         rc.err == E_OK && text->generation <= seen->latest.count &&
         generation_hash_equal(seen->latest.at[text->generation - 1].hash, text->generation_hash);
     free(seen);
     return rc;
 }
 
-static enum ctl_exit ask_servers(struct ctl_folder_share *share, const char *const urls[],
-                                 size_t url_count) {
+enum standing { OTHER_SECRET, ABANDONED, ON_CHAIN };
+
+static RC look_up(const char *url, const struct share_text *text, enum standing *out,
+                  struct status *why) {
+    AUTO(chain_close) struct chain *chain = NULL;
+    struct chain_cluster cluster;
+    bool is_listed = true;
+    TRY(ctl_witness_open(&chain, url, text, why));
+    TRY(chain_read_cluster(chain, &cluster, why));
+    if (!cluster.is_same_app || !generation_hash_equal(cluster.secret_hash, text->secret_hash)) {
+        *out = OTHER_SECRET;
+        return OK;
+    }
+    if (text->generation != 0) {
+        TRY(ctl_share_find_entry(url, text, &is_listed, why));
+    }
+    *out = is_listed ? ON_CHAIN : ABANDONED;
+    return OK;
+}
+
+/* Marks a share. Returns false if the servers disagree. */
+static bool ask_servers(struct ctl_folder *folder, size_t idx, const char *const urls[],
+                        size_t url_count) {
+    struct ctl_folder_share *share = &folder->at[idx];
+    enum standing standing = OTHER_SECRET;
     for (size_t i = 0; i < url_count; i++) {
         struct status why = { 0 };
-        bool is_on_chain = false;
-        const struct rc rc = look_up(urls[i], &share->text, &is_on_chain, &why);
+        const enum standing previous = standing;
+        const struct rc rc = look_up(urls[i], &share->text, &standing, &why);
         if (rc.err != E_OK) {
             status_complete(&why, rc);
             ctl_complain("%s could not be compared with the chain: %s.", share->path, why.text);
-            share->is_on_chain = false;
-            return CTL_UNAVAILABLE;
+            share->is_unread = true;
+            return true;
         }
-        if (i > 0 && is_on_chain != share->is_on_chain) {
+        if (i > 0 && standing != previous) {
             ctl_complain("the two servers of --chain-rpc disagree about the secret of %s. Nothing "
                          "was given.",
                          share->path);
-            return CTL_PERMISSION;
+            return false;
         }
-        share->is_on_chain = is_on_chain;
     }
-    return CTL_DONE;
+    share->is_abandoned = standing == ABANDONED;
+    folder->described[idx].is_on_chain = standing == ON_CHAIN;
+    return true;
+}
+
+static bool is_superseded(const struct ctl_folder *folder, size_t idx) {
+    const struct custody_share *share = &folder->described[idx];
+    for (size_t i = 0; i < folder->count; i++) {
+        const struct custody_share *other = &folder->described[i];
+        if (other->is_on_chain && other->generation > share->generation &&
+            custody_descends(other, share)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_copy(const struct ctl_folder *folder, size_t idx) {
@@ -157,42 +207,56 @@ static bool is_copy(const struct ctl_folder *folder, size_t idx) {
     return false;
 }
 
-/* Chooses among the authentic texts, or among the others. Raises *newest to the generation of its choice. */
-static enum ctl_exit choose_among(struct ctl_folder *folder, bool is_authentic,
-                                  const char *const urls[], size_t url_count, uint32_t *newest) {
-    int64_t unread = -1; /* The newest generation that could not be looked up. */
+/* Looks up the authentic texts, or the others, and adds to the choice. Returns false if the servers disagree. */
+static bool choose_among(struct ctl_folder *folder, bool is_authentic, const char *const urls[],
+                         size_t url_count) {
     for (size_t i = 0; i < folder->count; i++) {
-        struct ctl_folder_share *share = &folder->at[i];
-        const uint32_t generation = share->text.generation;
-        if (share->is_damaged || share->is_authentic != is_authentic || generation < *newest ||
-            is_copy(folder, i)) {
-            continue;
-        }
-        const enum ctl_exit code = ask_servers(share, urls, url_count);
-        if (code == CTL_PERMISSION) {
-            return code;
-        }
-        unread = code != CTL_DONE && generation > unread ? generation : unread;
-        *newest = share->is_on_chain ? generation : *newest;
-    }
-    for (size_t i = 0; i < folder->count; i++) {
-        struct ctl_folder_share *share = &folder->at[i];
-        if (share->is_on_chain && share->text.generation == *newest && !is_copy(folder, i)) {
-            share->is_chosen = true;
-            folder->newest = share;
+        const struct ctl_folder_share *share = &folder->at[i];
+        if (!share->is_damaged && share->is_authentic == is_authentic &&
+            !is_superseded(folder, i) && !is_copy(folder, i) &&
+            !ask_servers(folder, i, urls, url_count)) {
+            return false;
         }
     }
-    return unread >= *newest ? CTL_UNAVAILABLE : CTL_DONE;
+    const struct custody_folder all = { folder->described, folder->count };
+    const struct custody_choice choice = custody_choose(&all);
+    folder->fork = choice.fork == NULL ? NULL : &folder->at[choice.fork - all.at];
+    for (size_t i = 0; choice.newest != NULL && i < folder->count; i++) {
+        if (all.at[i].is_on_chain && all.at[i].generation == choice.newest->generation &&
+            !is_copy(folder, i)) {
+            folder->at[i].is_chosen = true;
+            folder->newest = &folder->at[i];
+        }
+    }
+    return true;
+}
+
+/* Neither a failed read nor a brief change of KMSRegistry's hash may hide a fork. */
+static bool may_hide_fork(const struct ctl_folder *folder, size_t idx) {
+    const struct ctl_folder_share *share = &folder->at[idx];
+    const struct ctl_folder_share *newest = folder->newest;
+    return newest != NULL && folder->fork == NULL && !share->is_damaged && !share->is_abandoned &&
+           generation_hash_equal(share->text.secret_hash, newest->text.secret_hash) &&
+           !custody_is_same_line(&folder->described[idx], &folder->described[newest - folder->at]);
 }
 
 enum ctl_exit ctl_folder_choose(struct ctl_folder *folder, const char *const urls[],
                                 size_t url_count) {
-    uint32_t newest = 0;
-    const enum ctl_exit first = choose_among(folder, true, urls, url_count, &newest);
-    const enum ctl_exit second =
-        first == CTL_PERMISSION ? first : choose_among(folder, false, urls, url_count, &newest);
-    if (second == CTL_PERMISSION) {
+    if (!choose_among(folder, true, urls, url_count) ||
+        !choose_among(folder, false, urls, url_count)) {
         ctl_folder_close(folder);
+        return CTL_PERMISSION;
     }
-    return second == CTL_DONE ? first : second;
+    enum ctl_exit code = CTL_DONE;
+    for (size_t i = 0; i < folder->count; i++) {
+        if (may_hide_fork(folder, i)) {
+            ctl_complain("%s is on another branch than %s, and is not known to be abandoned. Try "
+                         "again, or give a share by naming its file.",
+                         folder->at[i].path, folder->newest->path);
+            ctl_folder_close(folder);
+            return CTL_UNAVAILABLE;
+        }
+        code = folder->at[i].is_unread && !is_superseded(folder, i) ? CTL_UNAVAILABLE : code;
+    }
+    return code;
 }

@@ -569,6 +569,13 @@ static enum ctl_exit choose_shares(const struct ctl_options *o, const struct ctl
         ctl_witnesses_are_distinct(o) ? ctl_folder_init(folder, o, key, dir) : CTL_USAGE;
     code = code == CTL_DONE ? ctl_folder_choose(folder, o->recovery.chain_rpc, CTL_CHAIN_RPC_COUNT)
                             : code;
+    if (folder->fork != NULL) {
+        ctl_complain("the cluster has forked: %s and %s are on different branches. " CTL_FORK_ADVICE
+                     " To submit the share of a real rotation, name its file. Nothing was given.",
+                     folder->fork->path, folder->newest->path);
+        ctl_folder_close(folder);
+        return CTL_PERMISSION;
+    }
     if (code == CTL_DONE && folder->newest == NULL) {
         ctl_complain(
             "%s has no usable share, with its text, of a secret that is on chain. To submit "

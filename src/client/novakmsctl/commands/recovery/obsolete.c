@@ -11,8 +11,8 @@
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
 
-/* Returns true if a threshold of custodians, including this one, has the share. */
-static bool is_recoverable(const struct ctl_successor *successor) {
+/* Returns true if that many custodians, including this one, have the share. */
+static bool is_held_by(const struct ctl_successor *successor, uint32_t wanted) {
     const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(successor->node);
     uint32_t count = 0;
     for (size_t i = 0; i < state->n_custodians; i++) {
@@ -20,7 +20,7 @@ static bool is_recoverable(const struct ctl_successor *successor) {
         count += custodian->has_fetched || custodian->number == successor->text->number ? 1 : 0;
     }
     return ctl_recovery_generations(successor->node)->newest == successor->text->generation &&
-           count >= successor->text->needed;
+           count >= wanted;
 }
 
 static RC check_chain(const struct ctl_options *o, const struct ctl_successor *successor,
@@ -44,11 +44,16 @@ RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *
                     "until you have set an anchor with `novakmsctl anchor add`, because a false "
                     "node could have invented this share");
     }
-    if (!is_recoverable(successor)) {
+    if (o->trust->source == CTL_TRUST_ANCHOR &&
+        ctl_trust_lapses(o->trust, successor->node->measurement)) {
+        return FAIL(why, DENIED, "until your anchor's entry for the node's code is permanent");
+    }
+    const uint32_t wanted = custody_safe_count(successor->text->needed, successor->text->count);
+    if (!is_held_by(successor, wanted)) {
         return FAIL(why, AGAIN,
                     "until `novakmsctl recovery status` shows that %" PRIu32
                     " custodians have fetched",
-                    successor->text->needed);
+                    wanted);
     }
     if (o->where.rpc_url == NULL) {
         return FAIL(why, INVALID,

@@ -16,8 +16,8 @@ struct ctl_successor {
 };
 
 /* Returns OK if the share replaces those of its ancestors: its node has proved code that the custodian chose,
- * a threshold of custodians has fetched, and the chain confirms its lineage. Otherwise *why completes "Keep
- * your older shares ...". Blocks. */
+ * custody_safe_count custodians have fetched, and the chain confirms its lineage. Otherwise *why completes
+ * "Keep your older shares ...". Blocks. */
 RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *successor,
                        struct status *why);
 /* Returns the paths of the ancestors' shares in the folder, as an array that the caller owns; NULL if memory

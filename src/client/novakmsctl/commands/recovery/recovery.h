@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "base/hex.h"
 #include "crypto/age.h"
 #include "crypto/sha256.h"
 #include "formats/share_text.h"
@@ -19,6 +20,12 @@ enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
 
+/* A share that is now in the folder. */
+struct ctl_saved_share {
+    char id[HEX_TEXT_BYTES(SHA256_BYTES)]; /* Its public digest. Empty: there is no share. */
+    bool is_new;                           /* The folder lacked its file. */
+};
+
 /* What a fetch has saved. */
 struct ctl_receipt {
     struct ctl_node *node; /* It has supplied the share. Borrowed until the nodes are closed. */
@@ -26,14 +33,15 @@ struct ctl_receipt {
     char recipient[AGE_RECIPIENT_TEXT_BYTES];
     uint8_t proof[SHA256_BYTES]; /* As in ConfirmShareRequest, like the hash. */
     uint8_t hash[GENERATION_HASH_BYTES];
+    struct ctl_saved_share current;
+    struct ctl_saved_share pending;
+    bool has_forked;    /* The fetch has failed, because the node is on another branch. */
     json_t *obsolete;   /* The paths of the shares to destroy. The caller owns the array. */
     struct status keep; /* Unless it is OK, it completes "Keep your older shares ...". */
 };
 /* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result, and leaves the anchor alone. */
 enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          struct ctl_receipt *receipt);
-/* If the anchor's entry for the node's code comes from an approval, stops it from lapsing: a recovery needs it. */
-enum ctl_exit ctl_recovery_confirm_code(const struct ctl_options *o, const struct ctl_node *node);
 /* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count. */
 enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          const char *dir);

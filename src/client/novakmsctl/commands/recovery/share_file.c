@@ -71,6 +71,13 @@ bool ctl_share_file_open(struct ctl_share_file *file, const struct ctl_key *key,
            ctl_share_file_prove(file, share.ptr);
 }
 
+struct custody_share ctl_share_describe(const struct share_text *text,
+                                        const struct generation_list *lineage) {
+    return (struct custody_share){ .generation = text->generation,
+                                   .hash = share_text_secret(text),
+                                   .lineage = lineage };
+}
+
 bool ctl_share_is_folder(const char *path) {
     struct stat info;
     return stat(path, &info) == 0 && S_ISDIR(info.st_mode);

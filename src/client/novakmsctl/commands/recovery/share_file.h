@@ -2,6 +2,7 @@
 /* Reads the text file that belongs to a custodian's share, share-N.txt. One thread. */
 #pragma once
 
+#include "custody/custody.h"
 #include "formats/share_text.h"
 #include "novakmsctl/common/options.h"
 
@@ -26,6 +27,14 @@ struct ctl_key;
 /* Likewise, after decrypting the share in a file. Prints an error if it cannot be decrypted. */
 bool ctl_share_file_open(struct ctl_share_file *file, const struct ctl_key *key,
                          const char *share_path);
+
+/* Describes a share for core/custody, as not on chain. The result borrows from both arguments. */
+struct custody_share ctl_share_describe(const struct share_text *text,
+                                        const struct generation_list *lineage);
+
+#define CTL_FORK_ADVICE                                                                       \
+    "An attacker may have made one of the two. Tell the operator, keep all shares, and read " \
+    "docs/operators/runbooks/generations.md."
 
 /* Starts the name of a subfolder for a share of another list of custodians. */
 #define CTL_LIST_FOLDER_PREFIX "list-"

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/hex.h"
+#include "custody/custody.h"
 #include "ethereum/abi.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
@@ -135,8 +136,21 @@ static void show_custodians(FILE *out, const struct ctl_rotation *state) {
         (void)fputc('\n', out);
     }
     if (ctl_rotation_fetched_count(state) < custodian_count(state)) {
+        (void)fprintf(out, "  Each custodian runs: novakmsctl custodian sync --wait\n");
+    }
+}
+
+static void warn_of_margin(FILE *out, const struct ctl_rotation *state) {
+    const uint32_t wanted =
+        custody_safe_count(state->pending->threshold, (uint32_t)custodian_count(state));
+    if (!state->view->is_development && ctl_rotation_fetched_count(state) < wanted) {
         (void)fprintf(
-            out, "  Each custodian runs: novakmsctl recovery fetch --identity KEY --out DIR\n");
+            out,
+            "Warning: no new share is spare. If all nodes stop and one share is lost, so is this\n"
+            "generation. Wait for another custodian if you can. Until %" PRIu32
+            " have fetched, everybody\n"
+            "keeps their old shares, including a custodian who leaves.\n",
+            wanted);
     }
 }
 
@@ -229,6 +243,7 @@ void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
         break;
     case CTL_STEP_READY:
         show_pending(out, nodes, state);
+        warn_of_margin(out, state);
         show_transaction(out, state);
         break;
     case CTL_STEP_SWITCHING:

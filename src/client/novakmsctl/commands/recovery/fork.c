@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares an offered share with those in the folder (fork.h). */
+#include "novakmsctl/commands/recovery/fork.h"
+
+#include <inttypes.h>
+
+#include "novakmsctl/commands/recovery/folder.h"
+#include "novakmsctl/common/output.h"
+
+struct comparison {
+    const struct ctl_fork_offer *offer;
+    struct custody_share offered;
+    struct ctl_folder folder; /* Only the later generations of the offer's master secret. */
+    bool has_other_line;
+};
+
+static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
+    struct comparison *c = ctx;
+    const struct custody_share share = ctl_share_describe(&file->fields, &file->lineage);
+    if (share.generation != 0 &&
+        generation_hash_equal(file->fields.secret_hash, c->offer->text->secret_hash)) {
+        (void)ctl_folder_add(&c->folder, file, share_path);
+        c->has_other_line = c->has_other_line || !custody_is_same_line(&share, &c->offered);
+    }
+}
+
+/* Without the chain, a share counts as abandoned only if the node uses another generation with its number. */
+static bool is_displaced(const struct ctl_fork_offer *offer, const struct custody_share *share) {
+    for (size_t i = 0; i + (offer->is_pending ? 1 : 0) < offer->lineage->count; i++) {
+        if (offer->lineage->at[i].number == share->generation) {
+            return !generation_hash_equal(offer->lineage->at[i].hash, share->hash);
+        }
+    }
+    return false;
+}
+
+/* KMSRegistry is not read, because its owner could hide the folder's branch by changing the hash. */
+static RC look_up(struct comparison *c, const char *url, struct status *why) {
+    for (size_t i = 0; i < c->folder.count; i++) {
+        struct custody_share *share = &c->folder.described[i];
+        if (url == NULL) {
+            share->is_on_chain = !is_displaced(c->offer, share);
+        } else {
+            TRY(ctl_share_find_entry(url, &c->folder.at[i].text, &share->is_on_chain, why));
+        }
+    }
+    c->offered.is_on_chain = !c->offer->is_pending;
+    return url != NULL && c->offer->is_pending
+               ? ctl_share_find_entry(url, c->offer->text, &c->offered.is_on_chain, why)
+               : OK;
+}
+
+static enum ctl_exit judge(struct comparison *c, const char *url) {
+    struct status why = { 0 };
+    const struct rc rc = look_up(c, url, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain(
+            "the share was not saved, because your other shares could not be compared with "
+            "the chain: %s.",
+            why.text);
+        return CTL_UNAVAILABLE;
+    }
+    const struct custody_folder folder = { c->folder.described, c->folder.count };
+    const struct custody_share *conflict = custody_find_conflict(&folder, &c->offered);
+    if (conflict == NULL) {
+        return CTL_DONE;
+    }
+    ctl_complain("the cluster %s forked: %s offers generation %" PRIu32 ", which is on another "
+                 "branch than %s. That share was not saved. %s",
+                 url == NULL ? "may have" : "has", c->offer->server, c->offered.generation,
+                 c->folder.at[conflict - folder.at].path,
+                 url == NULL ? "Only the chain shows whether a rotation was abandoned: name the "
+                               "cluster with --rpc-url, --registry and --kms-app-id."
+                             : CTL_FORK_ADVICE);
+    return url == NULL ? CTL_USAGE : CTL_PERMISSION;
+}
+
+enum ctl_exit ctl_fork_check(const struct ctl_options *o, const char *dir,
+                             const struct ctl_fork_offer *offer) {
+    struct comparison c = { .offer = offer,
+                            .offered = ctl_share_describe(offer->text, offer->lineage) };
+    if (c.offered.generation == 0) {
+        return CTL_DONE; /* Generation 0 is on every branch. */
+    }
+    enum ctl_exit code = ctl_folder_fill(&c.folder, dir, &c, list_cb);
+    code = code == CTL_DONE && c.has_other_line ? judge(&c, o->where.rpc_url) : code;
+    ctl_folder_close(&c.folder);
+    return code;
+}

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A custodian who follows `custodian sync` loses no share. The tests are one story: a missing medium, a
+rotation, and an upgrade."""
+import contextlib
+import json
+import shutil
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from devnet_chain import KMS_APP_ID
+from harness import DEADLINE_S, eventually, program
+from test_anchor import APPROVAL_LINES, relay_shares, without
+from test_approval import World
+from test_doctor import read_until
+from users import User, small_world
+
+SYNC = "custodian", "sync"
+UPDATE, NOTHING = "Update your second copy of this folder.\n", "Nothing to do.\n"
+
+
+@pytest.fixture(scope="module")
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    with small_world(tmp_path_factory.mktemp("world")) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def users(world: World, tmp_path_factory: pytest.TempPathFactory) -> list[User]:
+    made = [User(world, tmp_path_factory.mktemp("home"), number) for number in (1, 2, 3)]
+    for user in made:
+        user.anchor("add", world.measurement(1))
+        assert user.run(*SYNC, *user.key, "--out", "shares").stdout.endswith(UPDATE)
+    return made
+
+
+@contextlib.contextmanager
+def waiting(user: User) -> Iterator[Iterator[str]]:
+    with subprocess.Popen(["timeout", str(5 * DEADLINE_S), program("novakmsctl"), *SYNC, "--wait"],
+                          env=user.env, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT) as process:
+        try:
+            yield iter(process.stdout or ())
+        finally:
+            process.terminate()
+
+
+def unmount(user: User) -> None:
+    shutil.rmtree(user.shares)
+    user.shares.mkdir()
+
+
+def test_an_empty_mount_point_is_not_the_folder(users: list[User]) -> None:
+    user = users[0]
+    unmount(user)
+    assert "has lost its shares" in user.run(*SYNC, code=1).stderr
+    assert not list(user.shares.iterdir())
+    assert "has lost its shares" in user.run(*SYNC, "--out", "shares").stderr
+    assert user.share().exists()
+
+
+def test_settings_of_0_4_0_report_no_change(users: list[User]) -> None:
+    path, = users[0].home.rglob(".sync-*")
+    settings = json.loads(path.read_text())
+    path.write_text(json.dumps({name: settings[name] for name in ("identity", "out", "rpc_url")}))
+    done = users[0].run(*SYNC, "--wait")
+    assert done.stdout.endswith(NOTHING) and "no upgrade or rotation is in progress" in done.stderr
+
+
+def test_old_shares_stay_until_a_new_one_is_spare(world: World, users: list[User]) -> None:
+    first, second, third = users
+    net = world.cluster.net
+
+    def state(*words: object) -> Any:
+        return json.loads(first.run("rotate", "--json", *words, code=None).stdout)
+
+    eventually("a rotation starts", lambda: state(
+        "--yes", "--identity", net.dir / "owner.key").get("pending"), every_s=0.5)
+    first.fetch()  # Like a sync that was interrupted after it had saved the share.
+    assert first.run(*SYNC).stdout.endswith(
+        UPDATE + "Run this command again after the end of the rotation.\n")
+    first.share(1).unlink()
+    assert "so it was fetched again" in first.run(*SYNC).stderr
+    with waiting(second) as output:
+        read_until(output, "your second copy lacks")
+        read_until(output, "Waiting for")
+        entry = eventually("it is ready", lambda: state("--status").get("transaction"),
+                           every_s=0.5)["entry"]
+        shown = first.run("rotate", "--status").stdout
+        assert "no new share is spare" in shown and "custodian sync --wait" in shown
+        unmount(second)
+        net.append_generation(1, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
+        assert "has lost its shares" in "".join(output) and not list(second.shares.iterdir())
+    eventually("the node switches", lambda: state("--status")["state"] == "idle", every_s=0.5)
+    said = first.run(*SYNC).stdout
+    assert "3 custodians have fetched" in said and NOTHING not in said
+    assert json.loads(third.run(*SYNC, "--json", code=None).stdout)["is_copy_outdated"]
+    eventually("it is obsolete", lambda: "Decide: destroy" in first.run(*SYNC, code=None).stdout,
+               every_s=0.5)
+    first.share().unlink()
+
+
+def test_code_does_not_confirm_its_own_approval(world: World, users: list[User]) -> None:
+    user, code = users[2], world.measurement(2)
+    world.cluster.net.enroll_version(KMS_APP_ID)
+    user.approve(code)
+    with world.intruder(2) as intruder:
+        relay_shares(world, intruder, lambda text: without(APPROVAL_LINES + "|text-tag", text))
+        done = user.fetch()
+        assert "will lapse" in done.stderr and "Keep your older shares" in done.stdout
+    user.approve(code, "--withdraw")
+    assert code not in user.anchor()
+
+
+def test_an_interrupted_sync_is_repeated_while_an_old_node_serves(world: World, users: list[User]) -> None:
+    first, code = users[0], world.measurement(2)
+    first.approve(code)
+    with waiting(first) as output:
+        assert "repeat it before the last old node stops" in read_until(output, "Waiting for")
+    users[1].approve(code)
+    node, = world.cluster.net.add_nodes(version=2)
+    world.cluster.await_ready(node["number"])
+    with waiting(first) as output:
+        read_until(output, "You can interrupt")
+    assert first.anchor()[code] is None
