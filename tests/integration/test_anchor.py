@@ -135,7 +135,7 @@ def test_an_anchor_that_cannot_be_found_stops_a_command_with_secrets(user, world
         assert "not a directory" in user.run("put", "k", "v", "--anchor-dir", name, code=1).stderr
         assert user.run("status", "--anchor-dir", name).stderr.count("not a directory") == 1
     for line in ("secret set A b --app-id 1", "encrypt k", "batch put -", "anchor",
-                 "recovery fetch --out shares --identity key.txt"):
+                 f"recovery fetch --out shares --identity {user.key[1]}"):
         said = user.run(*line.split(), "--anchor-dir", "mistyped", code=1).stderr
         assert "your anchors in mistyped cannot be read" in said
     owner = world.cluster.net.dir / "owner.key"

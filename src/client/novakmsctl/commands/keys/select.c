@@ -2,6 +2,7 @@
 /* Selects the key of a command by its name, --user and --app, and warns if the application may use another. */
 #include "base/text.h"
 #include "crypto/child_name.h"
+#include "formats/created_id.h"
 #include "formats/user_id.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/common/as_app.h"
@@ -43,7 +44,10 @@ static void warn_of_context(const char *name) {
     const bool is_hash = strncmp(context, "#%%", start) == 0 &&
                          strlen(context) == start + HASH_DIGIT_COUNT &&
                          strspn(context + start, "0123456789abcdef") == HASH_DIGIT_COUNT;
-    if (!is_hash) {
+    const bool is_created =
+        span_has_prefix(span_str(context), SPAN_LIT(CREATED_ID_CONTEXT_PREFIX)) &&
+        span_has_prefix(span_str(name), SPAN_LIT("aws/"));
+    if (!is_hash && !is_created) {
         ctl_warn("warning: no user id yields the text after the #, so wallet() never reaches this "
                  "key. Pass the id itself, unescaped, as --user ID.");
     }
