@@ -344,6 +344,7 @@ def test_a_node_is_killed(served):
     served.do("kill", "1")
     assert re.search(r"node-1 +stopped +open ", served.do("status"))
     assert served.refused("kill", "1") == "node-1 does not run"
+    assert "all nodes are shut down" in served.refused("wait")
     assert served.refused("stop", "node-1") == "node-1 does not run"
     log = (served.dir / "node-1.log").read_text()
     assert "node-1 is up: " in served.do("start", "1")  # Its secret died with it.

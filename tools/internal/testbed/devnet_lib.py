@@ -372,8 +372,9 @@ class Devnet:
         return process
 
     def kill(self, node: Node) -> None:
-        self.running(node)
+        self.running(node)["is_shut_down"] = True
         self.way.kill(node)
+        self.save()
 
     def kill_instances(self, ids: list[int]) -> None:
         """Kills nodes by their ids in the registry, which novakmsctl prints."""
@@ -386,8 +387,9 @@ class Devnet:
             self.kill(running[number])
 
     def stop(self, node: Node) -> None:
-        self.running(node)
+        self.running(node)["is_shut_down"] = True
         self.way.stop(node)
+        self.save()
 
     def start(self, node: Node) -> None:
         if is_running(self.find_process(node["name"])):
@@ -419,9 +421,12 @@ class Devnet:
             raise Failure("the wire of %s does not answer: %s" % (node["name"], error)) from None
 
     def await_ready(self, limit_s: float) -> None:
-        """Each node's /health must become 200; the first that does not gives the failure."""
+        """Waits until all nodes serve, except those that were shut down. A crash is a failure."""
         end = time.monotonic() + limit_s
-        for node in self.nodes:
+        nodes = [n for n in self.nodes if not (self.find_process(n["name"]) or {}).get("is_shut_down")]
+        if self.nodes and not nodes:
+            raise Failure("all nodes are shut down; start one, or use add-node")
+        for node in nodes:
             self.await_node(node, max(end - time.monotonic(), 0))
 
     def await_node(self, node: Node, limit_s: float, may_need_shares: bool = False) -> None:

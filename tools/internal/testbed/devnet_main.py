@@ -355,7 +355,7 @@ def parse(arguments: list[str]) -> Options:
                          help="a variable of this node's image")
     add_ready(command)
     command.set_defaults(do=command_add)
-    command = commands.add_parser("wait", help="wait until all nodes serve")
+    command = commands.add_parser("wait", help="wait until all nodes serve that were not shut down")
     add_ready(command)
     command.set_defaults(do=there(lambda net, o: net.await_ready(o.ready_seconds)))
     for name, text, operands, act in FAULTS + OPERATIONS:
