@@ -2,6 +2,7 @@
 """tools/release/verify-image on honest, altered and malformed enclave image files."""
 import base64
 import contextlib
+import functools
 import hashlib
 import json
 import lzma
@@ -9,6 +10,7 @@ import random
 import ssl
 import stat
 import struct
+import subprocess
 import sys
 import zlib
 from pathlib import Path
@@ -17,7 +19,7 @@ from typing import Any
 import pytest
 from Cryptodome.Hash import keccak
 
-from harness import ROOT
+from harness import ROOT, plain_environment, program
 from enclave_image import Entry, cpio
 from platform_image import (COMMAND, DIRECTORY, FILE, LINK, MANIFEST, NODE, PATH, PROGRAM, RESOLV_CONF,
                             acceptance, compress, pack, verify)
@@ -42,6 +44,18 @@ def entry(name: str, mode: int = FILE, data: bytes = b"", links: int = 1, uid: i
 EVIL = entry(NODE, PROGRAM, b"evil")
 
 
+LISTING = "usr/share/doc/nova-kms/trust-roots.txt"
+CUSTODIANS = (ROOT / "tests/vectors/03c4a16/shares/custodians.txt").read_text() + "approval on\n"
+ADDRESS, PIN = "0x" + "aB" * 20, "0x" + "cd" * 32
+
+
+@functools.cache
+def listing(custodians: str = CUSTODIANS, /, **settings: str) -> bytes:
+    env = {"RECOVERY_CUSTODIANS": "/dev/stdin", "KMS_GENERATIONS_ADDRESS": "0x" + "12" * 20, **settings}
+    return subprocess.check_output([program("nova-kms"), "--trust-roots"], env=plain_environment(env),
+                                   input=custodians.encode())
+
+
 class Custodian:
     """Has a build, and has approved an earlier image with the same platform's part."""
 
@@ -54,12 +68,15 @@ class Custodian:
         (self.build / "usr/local/bin/nova-kms").chmod(0o755)
         (home / "build.json").write_text(json.dumps({
             "Entrypoint": ["/usr/local/bin/nova-kms"], "Env": ENV.decode().split(), "User": "1:1"}))
+        self.listing = self.build / LISTING
+        self.listing.parent.mkdir(parents=True)
+        self.listing.write_bytes(listing())
         self.approved = pack(home / "old.eif", self.build, b"OLD=1\n", (NODE, PROGRAM, b"\0old"))
 
-    def check(self, *changes: Entry, status: int, **options: Any) -> str:
+    def check(self, *changes: Entry, status: int, words: tuple[str, ...] = (), **options: Any) -> str:
         """The operator sends the true measurement of the changed image."""
         data = pack(self.file, self.build, ENV, *changes, **options).read_bytes()
-        return verify(self.file, "--build", self.build, "--previous", self.approved,
+        return verify(self.file, "--build", self.build, "--previous", self.approved, *words,
                       "--measurement", eif.measurement(eif.pcrs(eif.parse(data))), status=status)
 
 
@@ -101,20 +118,73 @@ def test_an_upgrade_shows_what_has_changed(custodian: Custodian) -> None:
 
 def test_chain_sources_are_shown_and_a_change_needs_a_review(custodian: Custodian) -> None:
     assert "Chain sources: none" in custodian.check(status=0)
-    documents = custodian.build / "usr/share/doc/nova-kms"
-    documents.mkdir(parents=True)
-    root = Path("/usr/share/ca-certificates/mozilla/ISRG_Root_X1.crt").read_text()
-    (documents / "chain-sources.txt").write_text("https://a.example/key\nhttps://b.example\n")
-    (documents / "chain-sources.pem").write_text(root)
+    file = Path("/usr/share/ca-certificates/mozilla/ISRG_Root_X1.crt")
+    root = file.read_bytes()
+    listed = listing(CHAIN_SOURCES="https://a.example/key,https://b.example,https://c.example",
+                     CHAIN_SOURCES_CA_FILE=str(file))
+    custodian.listing.write_bytes(listed)
     report = custodian.check(status=3)
-    assert "source https://a.example/key\n" in report and "ISRG_Root_X1" in report
+    assert {"+ source https://a.example/key", "+ CA ISRG_Root_X1"} < shown(report)
     assert "NOT A PUBLIC ROOT" not in report and "unusual" not in report
     pack(custodian.approved, custodian.build, b"OLD=1\n")
     custodian.check(status=0)
-    (documents / "chain-sources.pem").write_text(root + "# ISRG Root X2 " + root.replace("MII", "MIJ"))
-    assert "CA 2   NOT A PUBLIC ROOT" in custodian.check(status=3)
-    (documents / "chain-sources.pem").write_bytes(ssl.PEM_cert_to_DER_cert(root) + b"\n" + root.encode())
-    assert "CA 1   NOT A PUBLIC ROOT" in custodian.check(status=3)
+    for pem in (root + b"# ISRG Root X2 " + root.replace(b"MII", b"MIJ"),
+                ssl.PEM_cert_to_DER_cert(root.decode()) + b"\n" + root):
+        custodian.listing.write_bytes(listed.replace(root, pem))
+        assert "is NOT A PUBLIC ROOT" in custodian.check(status=3)
+
+
+def shown(report: str) -> set[str]:
+    return {" ".join(line.split()) for line in report.splitlines()}
+
+
+@pytest.mark.parametrize("name,value", [
+    ("CHAIN_ID", "1"), ("KMS_APP_ID", "50"), ("NOVA_APP_REGISTRY_ADDRESS", ADDRESS),
+    ("KMS_REGISTRY_ADDRESS", ADDRESS), ("KMS_GENERATIONS_ADDRESS", ADDRESS),
+    ("KMS_GENERATIONS_ADDRESS", "")])
+def test_another_cluster_cannot_be_accepted(custodian: Custodian, name: str, value: str) -> None:
+    custodian.listing.write_bytes(listing(**{name: value}))
+    accept = acceptance(custodian.check(status=4))
+    assert "Failed: cluster." in custodian.check(status=4, words=tuple(accept))
+
+
+def test_a_first_generations_contract_needs_only_a_review(custodian: Custodian) -> None:
+    pack(custodian.approved, custodian.build, ENV,
+         ("rootfs/" + LISTING, FILE, listing(KMS_GENERATIONS_ADDRESS="")))
+    assert "- KMSGenerations none" in shown(custodian.check(status=3))
+
+
+def test_other_custodians_need_a_review(custodian: Custodian) -> None:
+    first = next(line for line in CUSTODIANS.splitlines() if line.startswith("age1"))
+    custodian.listing.write_bytes(listing(CUSTODIANS.replace(first, "")))
+    report = custodian.check(status=3)
+    assert shown("- custodian " + first) < shown(report)
+    accept = tuple(acceptance(report)[2:])
+    custodian.check(status=0, words=accept)
+    custodian.listing.write_bytes(listing(CUSTODIANS.replace("approval on", "")))
+    assert "+ approval off" in shown(custodian.check(status=4, words=accept))
+
+
+def test_a_new_pin_must_be_the_custodians(custodian: Custodian) -> None:
+    assert "Failed: pin." in custodian.check(status=4, words=("--pin", PIN))
+    custodian.listing.write_bytes(listing(PINNED_GENERATION_HASH=PIN))
+    assert f"+ pin {PIN}" in shown(custodian.check(status=3))
+    custodian.check(status=4, words=("--pin", "1" * 64))
+    custodian.check(status=0, words=("--pin", PIN))
+
+
+def test_an_image_without_a_listing_is_compared_too(custodian: Custodian) -> None:
+    """Imitates the constant data of 0.4.0. test_static.py reads a real node."""
+    node = b"\0" * 300 + CUSTODIANS.encode() + b"\0"
+    for line in listing().splitlines():
+        name, _, value = line.partition(b"=")
+        if name.isupper() and b"SOURCES" not in name:
+            row = struct.pack("<4Q", len(node), 1, 64, len(node) + len(name) + 1)
+            node += name + b"\0" + value + b"\0" + row
+    for old, status in (node, 0), (node.replace(b"84532", b"84533"), 4), (b"\0unreadable", 3):
+        pack(custodian.approved, custodian.build, ENV, (NODE, PROGRAM, old),
+             ("rootfs/" + LISTING, 0, b""))
+        custodian.check(status=status)
 
 
 @pytest.mark.parametrize("check,change", [

@@ -246,3 +246,9 @@ def test_verify_image_accepts_the_built_image(tmp_path: pathlib.Path) -> None:
     words = platform_image.pack(tmp_path / "image.eif", IMAGE, env), "--build", IMAGE
     report = platform_image.verify(*words, status=3)
     platform_image.verify(*words, *platform_image.acceptance(report), status=0)
+    assert "UNKNOWN" not in report
+    # Without its listing, the previous image's values come from the node's binary.
+    old = platform_image.pack(tmp_path / "old.eif", IMAGE, env,
+                              ("rootfs/usr/share/doc/nova-kms/trust-roots.txt", 0, b""))
+    report = platform_image.verify(*words, "--previous", old, status=3)
+    assert re.search(r"\nok +cluster", report) and "changed: " not in report

@@ -17,12 +17,22 @@
 
 extern char **environ; /* POSIX leaves the declaration to its users. */
 
-enum flag { FLAG_HELP = 1, FLAG_VERSION, FLAG_CHECK, FLAG_DEV, FLAG_DIR, FLAG_RPC, FLAG_HTTP };
+enum flag {
+    FLAG_HELP = 1,
+    FLAG_VERSION,
+    FLAG_CHECK,
+    FLAG_ROOTS,
+    FLAG_DEV,
+    FLAG_DIR,
+    FLAG_RPC,
+    FLAG_HTTP
+};
 
 static const struct option options[] = {
     { "help", no_argument, NULL, FLAG_HELP },
     { "version", no_argument, NULL, FLAG_VERSION },
     { "check-config", no_argument, NULL, FLAG_CHECK },
+    { "trust-roots", no_argument, NULL, FLAG_ROOTS },
     { "dev", no_argument, NULL, FLAG_DEV },
     { "dir", required_argument, NULL, FLAG_DIR },
     { "rpc", required_argument, NULL, FLAG_RPC },
@@ -37,12 +47,13 @@ struct command {
     bool help;
     bool print_version;
     bool check_config;
+    bool print_roots;
 };
 
 static void print_help(void) {
     (void)printf(
         "Usage: nova-kms [--rpc HOST:PORT] [--http HOST:PORT] [--check-config]%s\n"
-        "       nova-kms --help | --version\n"
+        "       nova-kms --help | --version | --trust-roots\n"
         "\n"
         "Runs a Nova KMS node (%s build).\n"
         "\n"
@@ -50,6 +61,7 @@ static void print_help(void) {
         "  --rpc HOST:PORT   listen address of the TLS port; port 0 picks a free port\n"
         "  --http HOST:PORT  listen address of the plain HTTP port (/health, /status, /metrics)\n"
         "  --check-config    validate the settings, print them, and exit\n"
+        "  --trust-roots     print the chain, contracts, pin, custodians, chain sources and CAs\n"
         "  --help            print this help\n"
         "  --version         print the version, and the libraries with their versions\n"
         "\n"
@@ -60,6 +72,31 @@ static void print_help(void) {
         node_start_allows_dev() ? " [--dev [--dir DIR]]" : "", config_build_name(),
         node_start_help());
     config_print_help(stdout);
+}
+
+static void print_build(const struct node_config *config) {
+    config_print(config, config_build_rows(), stdout);
+    config_print(config, config_build_fixed(), stdout);
+}
+
+/* tools/release/trust_roots.py reads this. An image contains it, so it must not depend on the machine. */
+static void print_roots(const struct node_config *config) {
+    const struct custodians *list = &config->custodians;
+    print_build(config);
+    (void)printf("approval=%s\nthreshold=%u\n", list->requires_approval ? "on" : "off",
+                 list->needed);
+    for (uint32_t i = 0; i < list->count; i++) {
+        char key[AGE_RECIPIENT_TEXT_BYTES];
+        age_recipient_write(&list->at[i].recipient, key);
+        (void)printf("custodian=%s %s\n", key, list->at[i].name);
+    }
+    for (size_t i = 0; i < config->sources.count; i++) {
+        (void)printf("source=%s\n", config->sources.at[i].url);
+    }
+    if (config->source_cas.len > 0) {
+        (void)putchar('\n');
+        (void)fwrite(config->source_cas.ptr, 1, config->source_cas.len, stdout);
+    }
 }
 
 static bool allow_dev(const char *flag) {
@@ -88,6 +125,9 @@ static bool take_flag(struct command *command, int flag) {
         return true;
     case FLAG_CHECK:
         command->check_config = true;
+        return true;
+    case FLAG_ROOTS:
+        command->print_roots = true;
         return true;
     case FLAG_DEV:
         command->args.is_dev = true;
@@ -231,13 +271,18 @@ int node_main(int argc, char **argv, const char *version) {
     if (!load_config(&command, &config)) {
         return NODE_EXIT_USAGE;
     }
+    if (command.print_roots) {
+        print_roots(&config);
+        return fflush(stdout) == 0 && !ferror(stdout) ? NODE_EXIT_OK : NODE_EXIT_FAILED;
+    }
     config_fit_memory(&config, process_memory_bytes_max(""));
     const char *lowered = config.store_lowered.text;
     if (command.check_config) {
         if (lowered[0] != '\0' && config.is_store_bytes_set) {
             (void)fprintf(stderr, "nova-kms: %s\n", lowered);
         }
-        config_print(&config, stdout);
+        config_print(&config, config_rows(), stdout);
+        print_build(&config);
         return fflush(stdout) == 0 ? NODE_EXIT_OK : NODE_EXIT_FAILED;
     }
     log_set_level((enum log_level)config.log_level);

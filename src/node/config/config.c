@@ -687,14 +687,8 @@ static void print_row(const struct node_config *config, const struct config_row 
     (void)fputc('\n', out);
 }
 
-static void print_rows(const struct node_config *config, struct config_rows rows, FILE *out) {
+void config_print(const struct node_config *config, struct config_rows rows, FILE *out) {
     for (size_t i = 0; i < rows.count; i++) {
         print_row(config, &rows.at[i], out);
     }
-}
-
-void config_print(const struct node_config *config, FILE *out) {
-    print_rows(config, config_rows(), out);
-    print_rows(config, config_build_rows(), out);
-    print_rows(config, config_build_fixed(), out);
 }

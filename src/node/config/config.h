@@ -181,6 +181,5 @@ void config_close(struct node_config *config);
 
 /* Prints the variables, a paragraph each. */
 void config_print_help(FILE *out);
-/* Prints NAME=value for every setting, including the fixed ones, for --check-config. It never
- * prints a secret. */
-void config_print(const struct node_config *config, FILE *out);
+/* Prints NAME=value for each of these settings. It never prints a secret. */
+void config_print(const struct node_config *config, struct config_rows rows, FILE *out);
