@@ -73,7 +73,7 @@ ARG NOVA_KMS_APP_REGISTRY=0x0f68E6e699f2E972998a1EcC000c7ce103E64cc8
 ARG NOVA_KMS_REGISTRY=0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7
 # The address of KMSGenerations. Without it, the master secret cannot be rotated.
 ARG NOVA_KMS_GENERATIONS=
-# After a leak: the hash of a later generation. Nodes then accept no other branch.
+# The newest generation's hash, which `novakmsctl upgrade` prints. Nodes then accept no other branch.
 ARG NOVA_KMS_PINNED_GENERATION=
 # Three to five https:// RPC servers, separated by commas, whose majority the node believes. Their certificate
 # authorities are in src/node/config/chain-sources.pem. Without them, the node reads Helios.

@@ -108,7 +108,7 @@ def test_only_the_faulty_source_is_blamed(clone: Clone, chain: Chain, sources: S
     chain.pass_seconds(1)
     said = clone.adopt(sources.urls, sources.ca_file, code=5)
     blamed, = (line for line in said.splitlines() if "is unusable" in line)
-    assert sources[0].host in blamed and text in blamed
+    assert sources[0].host in blamed and text in blamed and "certificate" not in said
 
 
 def test_the_freshest_source_is_not_blamed(clone: Clone, chain: Chain, sources: Sources) -> None:

@@ -107,12 +107,21 @@ def test_init_writes_the_build_files_and_keeps_the_users_values(world, user):
     lowered = {line.lower() for line in written}
     assert lowered - set(released.decode().lower().split("\r\n")) <= wanted <= lowered
     assert listed.read_text() == "approval on\n# approval on\nneeded 2"
-    dockerfile.write_text(dockerfile.read_text().replace("ENV NODE_HTTP_API=false\n", ""))
+    dockerfile.write_text(dockerfile.read_text().replace("NODE_HTTP_API=false", "NODE_HTTP_API=true"))
     chosen = dockerfile.read_bytes()
     assert "replace the lines" not in user.init("--kms-registry", registry).stdout
     user.file.unlink()
     assert "was not changed" in user.init("--kms-registry", net.state["kms_registry"]).stderr
     assert dockerfile.read_bytes() == chosen
+
+
+def test_init_names_the_protections_that_a_cluster_with_a_secret_lacks(world, user):
+    for name in "Dockerfile", "src/node/keys/custodians.txt":
+        (user.home / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, user.home / name)
+    done = user.init("--kms-generations", world.cluster.net.state["kms_generations"])
+    assert done.stdout.split()[-9::2] == ["off", "false", "true", "ON", "ON"]
+    assert "approval is not on" in done.stderr and "somebody else chose" in done.stderr
 
 
 def test_the_next_rpc_server_replaces_one_that_fails(world, user):

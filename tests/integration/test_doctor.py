@@ -125,7 +125,7 @@ def test_a_healthy_cluster_has_only_advice(operator: Operator) -> None:
     operator.await_health()
     said = json.loads(operator.type(DOCTOR + " --json"))
     assert {item["id"] for item in said["advice"]} == {
-        "custodian-not-synced", "sources-off", "tee-key-optional", "owner-is-key"}
+        "custodian-not-synced", "sources-off", "pin-outdated", "tee-key-optional", "owner-is-key"}
     assert "checklist" in [item["id"] for item in said["not_checked"]]
     operator.type("novakmsctl doctor --nodes 4", 1)
     operator.type("novakmsctl doctor --kms-app-id 77777", 3)

@@ -192,6 +192,20 @@ class Reader(LightDevnet):
     def write_cluster_file(self) -> None:
         self.state["cluster_file"] = str(self.dir / "kms.cluster")
 
+    def expect_next(self, guide: Iterator[str], count: int = 1) -> None:
+        """The guide's next commands for custodians must be the page's next ones."""
+        for _, line in self.left[:count]:
+            printed = read_until(guide, r"(^   |runs:) novakmsctl (approve|custodian|recovery [fg])")
+            # The guide cannot know the text's name, and asks for that option in prose.
+            wanted = line.replace("0xNEW", '"$MEASUREMENT"').removesuffix(" --text SHARE_TEXT")
+            assert printed.endswith(wanted)
+
+    def newest_hash(self) -> str:
+        """Returns the hash that a custodian expects as the pin."""
+        texts = "".join(p.read_text() for p in self.home.parent.glob("custodian-1/shares/**/*.txt"))
+        found = re.findall(r"(?m)^(generation|secret)-keccak256: (\w+)", texts)
+        return str(min(found)[1])
+
     def enroll(self, version: int, options: str = "") -> None:
         self.save()
         self.run(f"{ROOT}/tools/devnet --dir {self.dir} enroll-version kms {options}")
@@ -201,7 +215,9 @@ class Reader(LightDevnet):
 
     def deploy_three(self, guide: Iterator[str]) -> None:
         read_until(guide, "deploy 3 instances")
-        self.values["NEW_URL"] = self.add_nodes(3, version=int(self.values["VERSION"]))[0]["url"]
+        nodes = self.add_nodes(3, version=int(self.values["VERSION"]),
+                               settings={"PINNED_GENERATION_HASH": self.newest_hash()})
+        self.values["NEW_URL"] = nodes[0]["url"]
 
     def await_new_nodes(self) -> None:
         for node in self.nodes[-3:]:
@@ -286,10 +302,13 @@ def test_deployment(reader: Reader) -> None:
 
 def test_upgrade(reader: Reader) -> None:
     with reader.reading("upgrade"), contextlib.ExitStack() as custodians:
-        reader.enroll(2)
+        reader.values["VERSION"] = "2"
         with reader.follow() as guide:
+            assert reader.newest_hash() in read_until(guide, "NOVA_KMS_PINNED_GENERATION=")
+            reader.enroll(2)
             reader.deploy_three(guide)
             read_until(guide, "step: awaiting-approval")
+            reader.expect_next(guide, 2)
             asked = reader.run(SYNC, FIRST[0], status=1).splitlines()[-1]
             assert "novakmsctl approve" in asked and reader.values["0xNEW"] not in asked
             assert reader.values["0xNEW"] not in reader.run("novakmsctl anchor", FIRST[0])
@@ -301,6 +320,8 @@ def test_upgrade(reader: Reader) -> None:
             reader.type()
             reader.retire_three(guide)
             assert "Revoke version" not in "".join(guide)
+        reader.run(f"{ROOT}/tools/devnet --dir {reader.dir} wait")  # Skips the killed instances.
+        assert "pin-outdated" not in reader.run("novakmsctl doctor --json", status=None)
         reader.cron()
         reader.type()
         reader.add_nodes(1, version=2)
@@ -335,6 +356,7 @@ def test_a_custodian_leaves(reader: Reader) -> None:
         with reader.follow() as guide:
             reader.deploy_three(guide)
             read_until(guide, "step: awaiting-approval")
+            reader.expect_next(guide, 2)
             reader.custodians(SECOND[:-1])  # approve
             with reader.syncing(SECOND[:-1], "Update your second copy"):
                 reader.await_new_nodes()
@@ -350,6 +372,8 @@ def test_a_custodian_leaves(reader: Reader) -> None:
         reader.sign()
         with reader.follow() as guide:
             read_until(guide, "voters: 3 of 3")
+            reader.expect_next(guide)
+            reader.expect_next(iter(reader.run("novakmsctl doctor", status=1).splitlines()))
             assert "Next, the custodians" in reader.run("novakmsctl doctor", status=1)
             with reader.syncing(SECOND, "Decide: destroy") as printed:
                 reader.execute("rotate.json")
@@ -357,8 +381,9 @@ def test_a_custodian_leaves(reader: Reader) -> None:
         for number, text in printed.items():
             for name in re.findall(r"(?m)^    (\S+)$", text):
                 (reader.home.parent / f"custodian-{number}" / name).unlink()
+        assert "warning: backup-retired" in reader.run("novakmsctl doctor", status=1)
         assert "generation 1" in reader.type(2)
-        reader.until(reader.take(), "No problem was found")
+        assert reader.newest_hash() in reader.until(reader.take(), "No problem was found")
     # The new custodian's age-keygen is the one more.
     assert reader.typed.total() + 1 <= 27 and max(reader.typed[number] for number in SECOND) <= 3
     assert reader.batch_count == 2
@@ -396,7 +421,7 @@ def test_total_loss(reader: Reader) -> None:
         reader.values["IDS"], = re.findall(r"--gone ([\d,]+)", reader.run(reader.take(), status=1))
         with reader.follow() as guide:
             reader.deploy_three(guide)
-            read_until(guide, "novakmsctl recovery give")
+            reader.expect_next(guide)
             for node in reader.nodes[-3:]:
                 reader.await_node(node, DEADLINE_S, may_need_shares=True)
             reader.custodians(SECOND[2:])

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node reports where its master secret came from, and `doctor --new-cluster` passes only if
-verified code generated the secret on chain. Approval is on."""
+verified code generated the secret on chain, with approval on."""
 import contextlib
 import json
 import os
@@ -101,6 +101,14 @@ def test_the_first_node_generates_the_secret_despite_an_offer(tmp_path: pathlib.
         assert step["id"] == "secret-changed" and step["transactions"] == []
         assert "Stop no node" in step["action"] and "resets the hash" in step["action"]
         assert run(cluster, "doctor").stderr.count("secret-changed") == 1
+
+
+def test_a_new_cluster_without_approval_must_be_chosen(tmp_path: pathlib.Path) -> None:
+    settings = {"RECOVERY_CUSTODIANS": str(Custodians(tmp_path).without_approval)}
+    with Cluster(1, settings, direct=True) as cluster:
+        cluster.await_ready(1)
+        assert list(problems(cluster, *own_code(cluster))) == ["approval-off"]
+        assert problems(cluster, *own_code(cluster), "--ignore", "approval-off") == {}
 
 
 def test_a_secret_that_another_instance_chose_fails_the_check(tmp_path: pathlib.Path) -> None:

@@ -26,7 +26,7 @@ def settle(site: Site, chores: Collection[str] = (), procedure: Sequence[str] = 
            goals: Collection[str] = ()) -> list[doctor.Finding]:
     """Waits until doctor reports no problem, or the procedure's step is one of the goals. Each chore is
     done at most once. A backup can grow old at any time, and a rotation may stay due."""
-    left = {*chores, "backup-old", "backup-due"}
+    left = {*chores, "backup-old", "backup-due", "backup-retired"}
 
     def attempt() -> list[doctor.Finding]:
         found = doctor.look(site, procedure)

@@ -6,6 +6,7 @@
 
 #include "http/html.h"
 #include "http/samples.h"
+#include "keys/generations.h"
 
 #define LINE_BYTES 160
 
@@ -27,6 +28,10 @@ void http_write_backup(const struct feature_report *report, struct http_text *bo
         { "backup_predates_restore", "gauge",
           "Whether the cluster has been restored since its last complete backup.",
           backup_last_predates_restore(&own) },
+        { "backup_predates_rotation", "gauge",
+          "Whether the cluster's last complete backup is of a retired generation.",
+          last.unix_ms != 0 && last.generation < keys_generation_newest(report->shared->keys,
+                                                                        report->now->master_hash) },
         { "backup_timestamp_seconds", "gauge",
           "Unix time of the cluster's last complete backup; 0 if there has been none.",
           last.unix_ms / 1000 },

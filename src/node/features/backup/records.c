@@ -14,7 +14,12 @@ static RC read_last(const struct state_own *own, struct backup_last *out) {
     TRY(state_own_get(own, SPAN_LIT(LAST_KEY), &arena, &value));
     struct reader r = { value.ptr, value.len };
     TRY(read_u64(&r, &out->unix_ms));
-    return read_u64(&r, &out->permission_until_unix_s);
+    TRY(read_u64(&r, &out->permission_until_unix_s));
+    out->generation = UINT32_MAX;
+    if (r.len > 0) {
+        TRY(read_u32(&r, &out->generation));
+    }
+    return OK;
 }
 
 struct backup_last backup_last_read(const struct state_own *own) {
@@ -26,13 +31,14 @@ struct backup_last backup_last_read(const struct state_own *own) {
 }
 
 RC backup_last_note(const struct state_own *own, const struct backup_last *last) {
-    uint8_t value[2 * 8];
+    uint8_t value[2 * 8 + 4];
     struct writer w = { value, 0, sizeof(value) };
     if (backup_last_read(own).unix_ms > last->unix_ms) {
         return OK;
     }
     TRY(write_u64(&w, last->unix_ms));
     TRY(write_u64(&w, last->permission_until_unix_s));
+    TRY(write_u32(&w, last->generation));
     return state_own_put(own, SPAN_LIT(LAST_KEY), writer_span(&w));
 }
 

@@ -8,6 +8,7 @@
 struct backup_last {
     uint64_t unix_ms;                 /* The date of the backup. 0: none is recorded. */
     uint64_t permission_until_unix_s; /* Of the permission that it used. 0: the owner took it. */
+    uint32_t generation; /* That encrypts it. UINT32_MAX: 0.4.0 or older wrote the record. */
 };
 /* Reads the record of the last complete backup; all zero if there is none, or if it cannot be read. */
 struct backup_last backup_last_read(const struct state_own *own);

@@ -65,6 +65,7 @@ static RC confirm(struct backup_call *c, const Novakms__V1__ConfirmBackupRequest
     const struct backup_last last = {
         .unix_ms = end.head.unix_ms,
         .permission_until_unix_s = in->permission == NULL ? 0 : in->permission->until,
+        .generation = c->generation,
     };
     return backup_last_note(&own, &last);
 }

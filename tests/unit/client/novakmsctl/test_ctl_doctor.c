@@ -463,6 +463,7 @@ static void test_a_new_cluster_needs_all_evidence(void **state) {
         struct ctl_instance *node = &survey.at[0];
         build("E", missing == 1 ? "1Jk" : "1W");
         survey.is_code_pinned = missing != 2;
+        approving(node);
         survey.secret_hash[0] = 'x';
         node->secret_hash[0] = missing == 3 ? 'y' : 'x';
         node->verdicts[TOPIC_ATTESTATION_FAILED] = missing == 4 ? CTL_NOT_ASKED : CTL_PASSES;
@@ -483,6 +484,31 @@ static void test_starting_instances_are_not_deployed_again(void **state) {
     build("E", "1g 1C 1J 1J");
     ctl_plan_recovery(&survey, &report);
     assert_null(strstr(report.at[0].action, "deploy"));
+}
+
+static void test_nothing_is_deployed_during_a_halt(void **state) {
+    (void)state;
+    for (int is_own = 0; is_own <= 1; is_own++) {
+        build("E", "1W 1W");
+        (is_own ? old_head : halted)(&survey.at[0]);
+        ctl_check_all(&survey, &report);
+        assert_int_equal(report.at[1].topic, TOPIC_FEW_NODES);
+        assert_null(strstr(report.at[1].action, "deploy"));
+    }
+}
+
+static void test_only_an_undisputed_generation_is_pinned(void **state) {
+    (void)state;
+    for (int doubt = 0; doubt <= 5; doubt++) {
+        build("E", doubt == 1 ? "1W 1W 1" : "1W 1W 1J");
+        survey.at[0].generation_hash[0] = 'a';
+        survey.at[1].generation_hash[0] = doubt == 2 ? 'b' : 'a';
+        survey.at[1].traits &= doubt == 3 ? ~(unsigned)IS_TRUSTED : ~0U;
+        survey.at[1].verdicts[TOPIC_ROTATION] = doubt == 4 ? CTL_FAILS : CTL_PASSES;
+        survey.secret_hash[0] = doubt == 5 ? 'x' : '\0';
+        ctl_plan_upgrade(&survey, &report, 2);
+        assert_non_null(strstr(report.at[0].action, doubt == 0 ? "GENERATION=a " : "not known"));
+    }
 }
 
 static void test_a_version_that_may_run_is_not_withdrawn(void **state) {
@@ -626,19 +652,21 @@ static void test_an_old_head_allows_no_transaction(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[9 + ROW_COUNT] = {
+    struct CMUnitTest tests[11 + ROW_COUNT] = {
         cmocka_unit_test(test_an_old_head_allows_no_transaction),
         cmocka_unit_test(test_starting_instances_are_not_deployed_again),
         cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
         cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
         cmocka_unit_test(test_the_last_copy_of_a_generation_is_not_given_up),
         cmocka_unit_test(test_a_new_cluster_needs_all_evidence),
+        cmocka_unit_test(test_nothing_is_deployed_during_a_halt),
+        cmocka_unit_test(test_only_an_undisputed_generation_is_pinned),
         cmocka_unit_test(test_a_version_that_may_run_is_not_withdrawn),
         cmocka_unit_test(test_a_metric_passes_only_if_it_is_reported),
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[9 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[11 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,10 +5,11 @@
 #include <stdbool.h>
 
 #include "base/wallet.h"
+#include "novakmsctl/commands/cluster/protections.h"
 #include "novakmsctl/commands/cluster/sources.h"
 
 /* The Dockerfile's further lines for a new cluster. */
-#define CTL_NEW_ARGUMENTS "ARG NOVA_KMS_TAKEOVER=OFF\n"
+#define CTL_NEW_ARGUMENTS "ARG NOVA_KMS_LEGACY=OFF\nARG NOVA_KMS_TAKEOVER=OFF\n"
 #define CTL_NEW_SETTINGS "ENV NODE_REQUIRE_TEE_KEY=true\nENV NODE_HTTP_API=false\n"
 
 enum ctl_build {
@@ -17,11 +18,18 @@ enum ctl_build {
     CTL_BUILD_FAILED,    /* An error was printed. Repeating the call is safe. */
 };
 
-/* Puts `arguments`, lines of the form "ARG NAME=VALUE", into ./Dockerfile. Replaces only values that are empty or as
- * released. If that moves the build to a new cluster, it also adds the lines above, and "approval on" to the list of
- * custodians, unless the user has chosen those settings. Each file is replaced atomically. Reports what it wrote on
- * stderr. */
-enum ctl_build ctl_build_configure(const char *arguments, bool is_new);
+/* An ARG of the Dockerfile. */
+struct ctl_build_root {
+    const char *name;
+    const char *value;
+    const char *released; /* The released Dockerfile's value, which nobody has chosen. */
+};
+
+/* Puts the roots into ./Dockerfile. Replaces only values that are empty or as released. For a new cluster, it also
+ * sets each protection that has no value. Each file is replaced atomically. Reports what it wrote on stderr. */
+enum ctl_build ctl_build_configure(const struct ctl_build_root *roots, size_t count, bool is_new);
+/* Reads the protections from the checkout. All are unknown if a file cannot be read. */
+struct ctl_protections ctl_build_protections(void);
 
 /* Replaces the chain sources and their CAs, if ./Dockerfile builds nodes of this KMSRegistry. Reports on stderr what
  * it wrote. Returns false after printing an error; repeating the call is safe. */

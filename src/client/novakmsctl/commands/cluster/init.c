@@ -21,6 +21,8 @@
 #include "registry/chain_inventory.h"
 #include "registry/contracts.h"
 
+#define ARGUMENTS_BYTES 512
+
 struct discovery {
     struct ctl_cluster_file file;
     const struct ctl_contract_options *given;
@@ -42,15 +44,11 @@ static void recommend_sources(const struct discovery *d) {
 static RC probe_sources(const struct ctl_options *o, const struct discovery *d,
                         struct status *why) {
     const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
-    if (d->sources.list.count == 0 ||
-        ctl_sources_probe(&d->sources.list, d->sources.ca_pem, &d->file, ms)) {
+    if (d->sources.list.count == 0 || ctl_sources_probe(&d->sources, &d->file, ms)) {
         return OK;
     }
-    return FAIL(
-        why, UNAVAILABLE,
-        "every chain source must work. Retry, or replace the unusable ones. After a certificate "
-        "error, name the roots with --chain-ca FILE: this run trusted only the certificates %s",
-        d->sources.ca_origin);
+    return FAIL(why, UNAVAILABLE,
+                "every chain source must work. Retry, or replace the unusable ones");
 }
 
 /* Returns NULL if memory is exhausted. */
@@ -70,13 +68,17 @@ static enum ctl_exit change_sources(const struct ctl_options *o, const struct di
     if (!ctl_build_set_sources(&d->file.kms_registry, &d->sources)) {
         return CTL_OTHER;
     }
+    const struct ctl_protections protections = ctl_build_protections();
+    ctl_protections_warn(&protections);
     if (o->json) {
-        return ctl_json_print(
-            json_pack("{s:b,s:o}", "is_build_configured", 1, "chain_sources", hosts_json(list)));
+        return ctl_json_print(json_pack("{s:b,s:o,s:o}", "is_build_configured", 1, "chain_sources",
+                                        hosts_json(list), "protections",
+                                        ctl_protections_json(&protections)));
     }
     printf("The build has %zu chain sources. Review it with `git diff`, commit it, and upgrade "
            "(docs/operators/upgrade.md).\n",
            list->count);
+    ctl_protections_print(&protections);
     return CTL_DONE;
 }
 
@@ -247,10 +249,75 @@ static void print_lines(const struct discovery *d, const char *arguments) {
         return;
     }
     printf(CTL_NEW_ARGUMENTS
-           "\nAdd these before ENTRYPOINT. Omit the second if an application needs "
-           "the HTTP API:\n\n" CTL_NEW_SETTINGS
+           "\nAdd these before ENTRYPOINT. If an application needs the HTTP API, make the second "
+           "true, and keep NOVA_KMS_LEGACY=ON:\n\n" CTL_NEW_SETTINGS
            "\nList the custodians in src/node/keys/custodians.txt, with this line "
            "(docs/operators/approval.md):\n\napproval on\n");
+}
+
+static RC write_root(struct writer *lines, const struct ctl_build_root *root) {
+    TRY(write_span(lines, SPAN_LIT("ARG ")));
+    TRY(write_span(lines, span_str(root->name)));
+    TRY(write_u8(lines, '='));
+    TRY(write_span(lines, span_str(root->value)));
+    return write_u8(lines, '\n');
+}
+
+/* Also returns the trust roots as lines of a Dockerfile. */
+static enum ctl_build configure(const struct discovery *d, char arguments[static ARGUMENTS_BYTES]) {
+    const struct ctl_cluster_file *file = &d->file;
+    char texts[5][WALLET_TEXT_BYTES];
+    (void)snprintf(texts[0], sizeof(texts[0]), "%" PRIu64, file->chain_id);
+    (void)snprintf(texts[1], sizeof(texts[1]), "%" PRIu64, file->kms_app_id);
+    const struct ctl_build_root roots[] = {
+        { "NOVA_KMS_CHAIN_ID", texts[0], "84532" },
+        { "NOVA_KMS_APP_ID", texts[1], "49" },
+        { "NOVA_KMS_APP_REGISTRY", wallet_format(&file->app_registry, texts[2]),
+          "0x0f68E6e699f2E972998a1EcC000c7ce103E64cc8" },
+        { "NOVA_KMS_REGISTRY", wallet_format(&file->kms_registry, texts[3]),
+          "0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7" },
+        { "NOVA_KMS_GENERATIONS", wallet_format(&file->kms_generations, texts[4]), "" },
+    };
+    size_t count = sizeof(roots) / sizeof(roots[0]);
+    if (wallet_is_zero(&file->kms_generations)) {
+        count--; /* An empty line could replace the address that a running cluster needs. */
+        ctl_warn("warning: no --kms-generations was given. A build without that contract cannot "
+                 "rotate the master secret.");
+    }
+    struct writer lines = { (uint8_t *)arguments, 0, ARGUMENTS_BYTES - 1 };
+    for (size_t i = 0; i < count; i++) {
+        const struct rc rc = write_root(&lines, &roots[i]);
+        ASSERT(rc.err == E_OK);
+    }
+    arguments[lines.len] = '\0';
+    const enum ctl_build build = ctl_build_configure(roots, count, d->is_new);
+    if (build == CTL_BUILD_FAILED || d->sources.list.count == 0) {
+        return build;
+    }
+    if (build == CTL_BUILD_UNTOUCHED) {
+        ctl_complain("the chain sources were not written: repeat this command at the top of your "
+                     "clone of Nova KMS, with a Dockerfile that is not another cluster's.");
+        return CTL_BUILD_FAILED;
+    }
+    return ctl_build_set_sources(&file->kms_registry, &d->sources) ? build : CTL_BUILD_FAILED;
+}
+
+static struct ctl_protections check_protections(const struct discovery *d, enum ctl_build build) {
+    struct ctl_protections protections = { 0 };
+    if (!d->is_new) {
+        ctl_warn(
+            "KMSRegistry has the hash of a master secret, so the settings for a new cluster do "
+            "not apply. If no node of yours has run, somebody else chose that secret: deploy "
+            "new contracts.");
+    }
+    if (build == CTL_BUILD_CONFIGURED) {
+        protections = ctl_build_protections();
+        ctl_protections_warn(&protections);
+    } else {
+        ctl_warn(
+            "warning: approval and the build's other protections were neither set nor checked.");
+    }
+    return protections;
 }
 
 static enum ctl_exit tell(const struct ctl_options *o, const char *path,
@@ -259,41 +326,27 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
     char apps[WALLET_TEXT_BYTES];
     char registry[WALLET_TEXT_BYTES];
     char owner[WALLET_TEXT_BYTES];
-    char buffer[WALLET_TEXT_BYTES];
-    char arguments[512];
+    char generations[WALLET_TEXT_BYTES];
+    char arguments[ARGUMENTS_BYTES];
     const bool can_rotate = !wallet_is_zero(&file->kms_generations);
-    const char *generations = wallet_format(&file->kms_generations, buffer);
+    (void)wallet_format(&file->app_registry, apps);
+    (void)wallet_format(&file->kms_registry, registry);
     (void)wallet_format(&d->owner, owner);
-    /* An empty line for KMSGenerations could replace the address that a running cluster needs. */
-    (void)snprintf(arguments, sizeof(arguments),
-                   "ARG NOVA_KMS_CHAIN_ID=%" PRIu64 "\nARG NOVA_KMS_APP_ID=%" PRIu64
-                   "\nARG NOVA_KMS_APP_REGISTRY=%s\nARG NOVA_KMS_REGISTRY=%s%s%s\n",
-                   file->chain_id, file->kms_app_id, wallet_format(&file->app_registry, apps),
-                   wallet_format(&file->kms_registry, registry),
-                   can_rotate ? "\nARG NOVA_KMS_GENERATIONS=" : "", can_rotate ? generations : "");
-    if (!can_rotate) {
-        ctl_warn("warning: no --kms-generations was given. A build without that contract cannot "
-                 "rotate the master secret.");
-    }
-    const enum ctl_build build = ctl_build_configure(arguments, d->is_new);
-    const struct sources_list *sources = &d->sources.list;
-    if (build == CTL_BUILD_UNTOUCHED && sources->count > 0) {
-        ctl_complain("the chain sources were not written: repeat this command at the top of your "
-                     "clone of Nova KMS, with a Dockerfile that is not another cluster's.");
+    (void)wallet_format(&file->kms_generations, generations);
+    const enum ctl_build build = configure(d, arguments);
+    if (build == CTL_BUILD_FAILED) {
         return CTL_OTHER;
     }
-    if (build == CTL_BUILD_FAILED ||
-        (sources->count > 0 && !ctl_build_set_sources(&file->kms_registry, &d->sources))) {
-        return CTL_OTHER;
-    }
+    const struct ctl_protections protections = check_protections(d, build);
     if (o->json) {
         return ctl_json_print(json_pack(
-            "{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b,s:o}", "file", ctl_json_text(path),
+            "{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b,s:o,s:o}", "file", ctl_json_text(path),
             "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
             ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
             can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new, "dockerfile",
             arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "", "is_build_configured",
-            build == CTL_BUILD_CONFIGURED, "chain_sources", hosts_json(sources)));
+            build == CTL_BUILD_CONFIGURED, "chain_sources", hosts_json(&d->sources.list),
+            "protections", ctl_protections_json(&protections)));
     }
     printf("cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\n"
            "owner    %s, of KMSRegistry %s\nfile     ",
@@ -302,6 +355,7 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
     printf(", for --cluster or NOVAKMS_CLUSTER\n");
     if (build == CTL_BUILD_CONFIGURED) {
         printf("build    the Dockerfile has these trust roots; review it with `git diff`\n");
+        ctl_protections_print(&protections);
     } else {
         print_lines(d, arguments);
     }

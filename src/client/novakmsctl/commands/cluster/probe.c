@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "ethereum/head.h"
 #include "ethereum/jsonrpc.h"
 #include "novakmsctl/common/output.h"
@@ -191,16 +192,18 @@ static RC check_agreement(struct probe *p, const struct probe *all, size_t count
     return OK;
 }
 
-bool ctl_sources_probe(const struct sources_list *list, struct span ca_pem,
-                       const struct ctl_cluster_file *cluster, uint32_t timeout_ms) {
+bool ctl_sources_probe(const struct ctl_sources *sources, const struct ctl_cluster_file *cluster,
+                       uint32_t timeout_ms) {
+    const struct sources_list *list = &sources->list;
     struct probe probes[SOURCES_COUNT_MAX] = { 0 };
     uint64_t lowest = UINT64_MAX;
     bool are_usable = true;
-    ASSERT(ca_pem.len > 0); /* Otherwise the system's CAs would be trusted. */
+    bool has_bad_certificate = false;
+    ASSERT(sources->ca_pem.len > 0); /* Otherwise the system's CAs would be trusted. */
     for (size_t i = 0; i < list->count; i++) {
         struct probe *p = &probes[i];
         const struct jsonrpc_cfg cfg = { .url = list->at[i].url,
-                                         .ca_pem = ca_pem,
+                                         .ca_pem = sources->ca_pem,
                                          .connect_timeout_ms = timeout_ms,
                                          .timeout_ms = timeout_ms,
                                          .total_ms = timeout_ms,
@@ -230,7 +233,14 @@ bool ctl_sources_probe(const struct sources_list *list, struct span ca_pem,
             status_complete(&p->why, rc);
             ctl_warn("chain source %s is unusable: %s.", list->at[i].host, p->why.text);
             are_usable = false;
+            has_bad_certificate =
+                has_bad_certificate || text_find(span_str(p->why.text), "certificate").len > 0;
         }
+    }
+    if (has_bad_certificate) {
+        ctl_warn(
+            "this run trusted only the CA certificates %s. To name others, add --chain-ca FILE.",
+            sources->ca_origin);
     }
     return are_usable;
 }

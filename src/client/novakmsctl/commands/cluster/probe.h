@@ -3,10 +3,10 @@
  * out to be unusable costs an upgrade. Blocks. One thread. */
 #pragma once
 
-#include "ethereum/sources_list.h"
+#include "novakmsctl/commands/cluster/sources.h"
 #include "novakmsctl/trust/cluster_file.h"
 
-/* Returns true if every source works under exactly the CAs of ca_pem, has the cluster's chain, and agrees with the
+/* Returns true if every source works under exactly the chosen CAs, has the cluster's chain, and agrees with the
  * others. Prints one line for each source on stderr. timeout_ms applies to each request. */
-bool ctl_sources_probe(const struct sources_list *list, struct span ca_pem,
-                       const struct ctl_cluster_file *cluster, uint32_t timeout_ms);
+bool ctl_sources_probe(const struct ctl_sources *sources, const struct ctl_cluster_file *cluster,
+                       uint32_t timeout_ms);

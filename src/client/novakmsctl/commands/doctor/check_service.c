@@ -38,10 +38,19 @@ void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
     ctl_item_again(item, s, "give-up", set);
 }
 
+static bool is_halt_reported(const struct ctl_survey *s) {
+    return ctl_failing(s, TOPIC_CHAIN_HALTED).count > 0 && !s->ignores[TOPIC_CHAIN_STALE];
+}
+
 static void advise_deploy(struct ctl_item *item, const struct ctl_survey *s, uint64_t version_id,
                           unsigned present_count) {
     if (present_count >= ctl_wanted_count(s)) {
         ctl_item_advise(item, "Enough instances run. Wait for those that are starting.");
+        return;
+    }
+    if (s->is_head_old || is_halt_reported(s)) {
+        ctl_item_advise(item,
+                        "No node can join during a halt. Repeat this command when it has ended.");
         return;
     }
     const unsigned count = ctl_wanted_count(s) - present_count;
@@ -522,7 +531,7 @@ bool ctl_check_old_head(const struct ctl_survey *s, struct ctl_report *r) {
 /* This command sees new blocks, so the nodes are in effect stale, and the operator may ignore that. */
 static bool check_reported_halt(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set halted = ctl_failing(s, TOPIC_CHAIN_HALTED);
-    if (halted.count == 0 || s->ignores[TOPIC_CHAIN_STALE]) {
+    if (!is_halt_reported(s)) {
         return false;
     }
     advise_on_halt(

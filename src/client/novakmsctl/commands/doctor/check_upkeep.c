@@ -48,6 +48,8 @@ static const struct {
                          "rotate --status" },
     [TOPIC_BACKUP_DUE] = { "No backup was taken since the restore.",
                            "Keep a copy of the restored file, and take a backup now.", NULL },
+    [TOPIC_BACKUP_RETIRED] = { "The last backup is of a retired generation.", "Take a backup now.",
+                               NULL },
     [TOPIC_DETACHED] = { "A generation in use is not on chain, or was skipped.",
                          "Keep its shares. After a reorganization, the owner appends it again.",
                          "rotate --status" },
@@ -90,6 +92,8 @@ static const struct {
                             NULL },
     [TOPIC_ROTATION_OFF] = { "The build names no KMSGenerations contract.",
                              "Set NOVA_KMS_GENERATIONS in the next version.", NULL },
+    [TOPIC_PIN] = { "These nodes' build does not pin the newest generation.",
+                    "After a leak, upgrade now; otherwise the next upgrade will do.", NULL },
     [TOPIC_TEE_KEY] = { "Applications need not prove their enclave key.",
                         "Check the clients, and set NODE_REQUIRE_TEE_KEY=true in the next version.",
                         NULL },
@@ -113,7 +117,46 @@ static void advise_rotation(struct ctl_item *item, const struct ctl_instance *no
             ctl_item_advise(item,
                             "No new share is spare, so wait for another custodian if you can.");
         }
-        ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync --wait");
+        ctl_item_sync_wait(item);
+    }
+}
+
+/* The owner can append any hash to the contract, and can deceive a single node. Returns NULL unless all agree. */
+static const char *agreed_generation(const struct ctl_survey *s) {
+    const char *hash = NULL;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct ctl_instance *node = &s->at[i];
+        if (!ctl_instance_is(node, IS_MEMBER, 0) || ctl_instance_is(node, IS_RUNNING, HAS_SECRET) ||
+            ctl_instance_is(node, IS_GONE, 0)) {
+            continue;
+        }
+        if (!ctl_instance_is(node, IS_TRUSTED, 0) || node->generation_hash[0] == '\0' ||
+            node->verdicts[TOPIC_ROTATION] == CTL_FAILS ||
+            strcmp(node->secret_hash, s->secret_hash) != 0 ||
+            (hash != NULL && strcmp(hash, node->generation_hash) != 0)) {
+            return NULL;
+        }
+        hash = node->generation_hash;
+    }
+    return hash;
+}
+
+void ctl_advise_pin(struct ctl_item *item, const struct ctl_survey *s) {
+    const char *hash = agreed_generation(s);
+    if (hash != NULL) {
+        ctl_item_advise(
+            item,
+            "To pin the newest generation, the Dockerfile needs ARG NOVA_KMS_PINNED_GENERATION=%s "
+            "(custodians compare that hash with their share's text).",
+            hash);
+    } else if (ctl_failing(s, TOPIC_ROTATION_OFF).count > 0) {
+        ctl_item_advise(item,
+                        "Set NOVA_KMS_GENERATIONS, so that later builds can pin a generation.");
+    } else {
+        ctl_item_advise(
+            item,
+            "The generation to pin is not known until every node responds, proves its code and "
+            "uses the same confirmed generation, and no rotation is pending.");
     }
 }
 
@@ -130,8 +173,10 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     if (remedies[topic].command != NULL) {
         ctl_item_command(item, CTL_BY_OPERATOR, "%s", remedies[topic].command);
     } else if (topic == TOPIC_CHAIN_STALE || topic == TOPIC_BACKUP_DUE ||
-               topic == TOPIC_ODYN_UNREACHABLE) {
+               topic == TOPIC_BACKUP_RETIRED || topic == TOPIC_ODYN_UNREACHABLE) {
         ctl_item_backup(item);
+    } else if (topic == TOPIC_PIN) {
+        ctl_advise_pin(item, s);
     }
     if (topic == TOPIC_ROTATION) {
         ctl_item_command(item, CTL_BY_OWNER, "rotate --abandon");
@@ -166,7 +211,7 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
     ctl_item_advise(
         item,
         "Those who have a share add --text with its newest text, which rules out another cluster.");
-    ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync --wait");
+    ctl_item_sync_wait(item);
     return true;
 }
 
@@ -534,17 +579,38 @@ static void check_origin(const struct ctl_survey *s, struct ctl_report *r) {
     ctl_item_advise(ctl_report_add(r, TOPIC_SECRET_ORIGIN, &holders, "%s", detail), "%s", action);
 }
 
+/* Switching approval on later does not protect this secret, so here its absence is more than advice. */
+static void check_protections(const struct ctl_survey *s, struct ctl_report *r) {
+    static const enum ctl_topic advised[] = { TOPIC_SOURCES_OFF, TOPIC_ROTATION_OFF, TOPIC_TEE_KEY,
+                                              TOPIC_HTTP_API };
+    const struct ctl_set exposed = ctl_select(s, HAS_SECRET, REQUIRES_APPROVAL);
+    if (exposed.count > 0) {
+        struct ctl_item *item = ctl_report_add(r, TOPIC_APPROVAL_OFF, &exposed,
+                                               "These nodes do not require approval, so any listed "
+                                               "instance may have fetched the secret.");
+        item->level = CTL_CRITICAL;
+        ctl_item_advise(
+            item, "Deploy a new cluster with `approval on`. If you have chosen to run without "
+                  "approval, add --ignore approval-off.");
+    }
+    for (size_t i = 0; i < sizeof(advised) / sizeof(advised[0]); i++) {
+        (void)ctl_check_verdicts(s, r, advised[i]);
+    }
+}
+
 void ctl_check_new_cluster(const struct ctl_survey *s, struct ctl_report *r) {
     (void)ctl_check_old_head(s, r);
     check_origin(s, r);
+    check_protections(s, r);
     (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_FAILED);
     (void)ctl_check_verdicts(s, r, TOPIC_ATTESTATION_MISSING);
     if (!ctl_check_contract(s, r)) {
         (void)ctl_check_secret(s, r);
     }
-    (void)ctl_report_add(r, TOPIC_UNCHECKED_PEOPLE, NULL,
-                         "Everything but the master secret's origin, the nodes' code and the "
-                         "contracts. Run doctor without --new-cluster for the rest.");
+    (void)ctl_report_add(
+        r, TOPIC_UNCHECKED_PEOPLE, NULL,
+        "Everything but the master secret's origin, the nodes' code and protections, and the "
+        "contracts. Run doctor without --new-cluster for the rest.");
 }
 
 /* ---- A cluster in use ---- */

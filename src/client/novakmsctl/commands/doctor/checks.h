@@ -35,6 +35,8 @@ void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
 
 /* Reports the instances whose verdict on this topic is CTL_FAILS, unless the operator ignores the topic. */
 bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum ctl_topic topic);
+/* Advises the Dockerfile's line that pins the newest generation, or says why there is none. */
+void ctl_advise_pin(struct ctl_item *item, const struct ctl_survey *s);
 bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
 bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports members whose master secret is not the one on chain, or that there is no contract to compare with. */

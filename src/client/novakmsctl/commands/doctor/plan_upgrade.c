@@ -109,6 +109,9 @@ static void deploy(const struct plan *p, unsigned count) {
     ctl_item_advise(item,
                     "On the platform, deploy %u instance%s of it. Leave the other nodes running.",
                     count, count == 1 ? "" : "s");
+    if (p->upgraded.count == 0 && p->version_id > ctl_main_version(s, IS_WORKING, 0)) {
+        ctl_advise_pin(item, s); /* The operator may have skipped the step enroll. */
+    }
     if (ctl_select(s, IS_WORKING | REPORTS_BACKUPS, 0).count == 0) {
         ctl_item_advise(item, "The backup is not checked, because no node reports it. Take one "
                               "first if the release can.");
@@ -314,6 +317,9 @@ static void finish(const struct plan *p) {
                                            "Every node runs version %" PRIu64 ".", p->version_id);
     item->is_last = true;
     ctl_item_advise(item, "Give Prometheus the URLs of the new nodes.");
+    if (ctl_failing(p->s, TOPIC_PIN).count > 0 && !p->s->ignores[TOPIC_PIN]) {
+        ctl_item_advise(item, "This build does not pin the newest generation.");
+    }
     if (p->s->is_vulnerable) {
         ctl_item_advise(item, "The vulnerable nodes knew the master secret: rotate it, pin the new "
                               "generation, and have the applications move.");
@@ -340,11 +346,12 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
         return;
     }
     if (version_id > s->version_count) {
-        ctl_item_advise(
-            ctl_report_add(r, TOPIC_ENROLL, NULL,
-                           "Version %" PRIu64 " is not enrolled; the newest is %zu.", version_id,
-                           s->version_count),
-            "Build and enroll it on the platform, and send its commit to the custodians.");
+        struct ctl_item *item = ctl_report_add(
+            r, TOPIC_ENROLL, NULL, "Version %" PRIu64 " is not enrolled; the newest is %zu.",
+            version_id, s->version_count);
+        ctl_advise_pin(item, s);
+        ctl_item_advise(item, "Then build and enroll the version on the platform, and send its "
+                              "commit to the custodians.");
         return;
     }
     if (s->versions[version_id].status == AUTH_VERSION_REVOKED) {

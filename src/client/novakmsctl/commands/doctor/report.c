@@ -42,6 +42,7 @@ struct ctl_item *ctl_report_add(struct ctl_report *r, enum ctl_topic topic,
     struct ctl_item *item = &r->at[r->count++];
     memset(item, 0, sizeof(*item));
     item->topic = topic;
+    item->level = ctl_topics[topic].level;
     if (instances != NULL) {
         item->instances = *instances;
     }
@@ -124,4 +125,8 @@ void ctl_item_backup(struct ctl_item *item) {
 
 void ctl_item_sync(struct ctl_item *item) {
     ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync");
+}
+
+void ctl_item_sync_wait(struct ctl_item *item) {
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "custodian sync --wait");
 }

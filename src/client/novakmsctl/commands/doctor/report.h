@@ -32,6 +32,7 @@ struct ctl_change {
 
 struct ctl_item {
     enum ctl_topic topic;
+    enum ctl_level level; /* The topic's, unless a check raises it. */
     struct ctl_set instances;
     char detail[CTL_LINE_BYTES]; /* May quote a node. */
     char action[CTL_LINE_BYTES];
@@ -71,6 +72,8 @@ void ctl_item_again(struct ctl_item *item, const struct ctl_survey *s, const cha
 void ctl_item_save(struct ctl_item *item, const struct ctl_survey *s, const struct ctl_set *set);
 /* Appends the custodians' routine command. */
 void ctl_item_sync(struct ctl_item *item);
+/* Appends it in the form that follows an upgrade or a rotation to its end. */
+void ctl_item_sync_wait(struct ctl_item *item);
 /* Appends the command that takes a backup. */
 void ctl_item_backup(struct ctl_item *item);
 

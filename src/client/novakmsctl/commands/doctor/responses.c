@@ -205,10 +205,28 @@ static bool has_side_generation(const rotation_view *view) {
     return false;
 }
 
+static void note_newest(struct ctl_instance *node, const rotation_view *view) {
+    if (view == NULL || view->generations_contract.len == 0) {
+        return;
+    }
+    struct span hash = span_of(view->master_secret_hash);
+    bool is_confirmed = true;
+    for (size_t i = 0; i < view->n_held; i++) {
+        if (view->held[i]->is_used) {
+            hash = span_of(view->held[i]->entry->hash);
+            is_confirmed = view->held[i]->is_on_chain;
+        }
+    }
+    if (is_confirmed && hash.len == HASH_BYTES) {
+        (void)ctl_hex_text(hash, node->generation_hash);
+    }
+}
+
 void ctl_note_generations(struct ctl_survey *s,
                           const Novakms__V1__GetRotationResponse *const views[]) {
     for (size_t i = 0; i < s->count; i++) {
         struct ctl_instance *node = &s->at[i];
+        note_newest(node, views[i]);
         node->has_side_generation =
             views[i] == NULL ? node->generation > 1 : has_side_generation(views[i]);
         for (size_t k = 0; k < s->count; k++) {
@@ -254,6 +272,7 @@ static const struct limit {
     { TOPIC_GENERATIONS_UNREADABLE, "rotation_contract_unreadable", 0, NULL, false },
     { TOPIC_RUNTIME_SCHEME, "runtime_scheme_unknown", 0, NULL, false },
     { TOPIC_BACKUP_DUE, "backup_predates_restore", 0, NULL, false },
+    { TOPIC_BACKUP_RETIRED, "backup_predates_rotation", 0, NULL, false },
     { TOPIC_TEE_KEY, "tee_key_required", 1, NULL, true },
 };
 
@@ -315,6 +334,11 @@ void ctl_note_pages(struct ctl_survey *s, size_t idx, struct span status, struct
     }
     node->traits |= HAS_PAGES;
     note_metrics(node, metrics);
+    if (node->generation_hash[0] != '\0') {
+        const char *pin =
+            json_string_value(json_object_get(json_object_get(page, "rotation"), "pinned_hash"));
+        judge(node, TOPIC_PIN, pin == NULL || strcmp(pin, node->generation_hash) != 0);
+    }
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *member = json_array_get(members, i);
         const size_t other = find_named(s, member, "wallet");

@@ -215,7 +215,7 @@ static json_t *item_json(const struct ctl_options *o, const struct ctl_survey *s
         push(&transactions, ctl_transaction_json(&tx));
     }
     return json_pack("{s:s,s:s,s:o,s:o,s:s,s:s,s:o,s:o,s:s}", "id", topic->id, "severity",
-                     level_names[topic->level], "instances", ids, "detail",
+                     level_names[item->level], "instances", ids, "detail",
                      ctl_json_text(item->detail), "consequence", topic->consequence, "action",
                      item->action, "commands", commands, "transactions", transactions, "page",
                      topic->page);
@@ -264,7 +264,7 @@ static enum ctl_exit conclude(enum ctl_exit code, const char *failure) {
 }
 
 static bool is_at(const struct ctl_survey *s, const struct ctl_item *item, unsigned level) {
-    return ctl_topics[item->topic].level == level && !s->ignores[item->topic];
+    return item->level == level && !s->ignores[item->topic];
 }
 
 static json_t *items_json(const struct ctl_options *o, const struct ctl_survey *s,

@@ -78,6 +78,8 @@ struct ctl_instance {
     char secret_origin[16];     /* Untrusted, like the giver. Empty if it is not reported. */
     struct wallet secret_giver; /* Zero: none. */
     uint32_t generation;
+    /* The hash of that generation. Empty unless the node has confirmed it in KMSGenerations, or it is generation 0. */
+    char generation_hash[CTL_HASH_TEXT_BYTES];
     struct ctl_set lacking; /* The instances that are not known to hold each of its generations. */
     bool has_side_generation;    /* It holds one that the shares of `generation` do not yield. */
     uint32_t missing_generation; /* 0: none. */

@@ -71,6 +71,8 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(NOT_READY, "custodian-not-ready", WARNING, "custodian", "They may be unable to give their shares to this version.") \
     X(ROTATION_DUE, "rotation-due", WARNING, "runbooks/custodian-leaves", "That share still counts towards every key.") \
     X(BACKUP_DUE, "backup-due", CRITICAL, "backup", "If all nodes stop, the writes since the restore are lost.") \
+    X(BACKUP_RETIRED, "backup-retired", WARNING, "backup", \
+      "A retired secret opens it. With approval on, restoring it needs the custodians' acceptance.") \
     X(NO_BACKUP, "no-backup", CRITICAL, "runbooks/backups-failing", "If all nodes stop, the data may be lost.") \
     X(BACKUP_OLD, "backup-old", CRITICAL, "runbooks/backups-failing", "If all nodes stop, later writes are lost.") \
     X(PERMISSION, "backup-permission", WARNING, "backup", "Scheduled backups fail once it has expired.") \
@@ -98,6 +100,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(SOURCES_OFF, "sources-off", ADVICE, "chain-sources", \
       "Its execution RPC server can forge the registry, and three minutes without blocks stop every call.") \
     X(ROTATION_OFF, "rotation-off", ADVICE, "rotation", "After a leak, a rotation needs an upgrade first.") \
+    X(PIN, "pin-outdated", ADVICE, "rotation", "KMSRegistry's owner may be able to deceive a node that joins.") \
     X(TEE_KEY, "tee-key-optional", ADVICE, "upgrade", "An application with an open signing route exposes its keys.") \
     X(HTTP_API, "http-api-on", ADVICE, "deployment", "Unauthenticated clients reach more of the node's code.") \
     X(OWNER_KEY, "owner-is-key", ADVICE, "deployment", "One stolen key is enough to act as that owner.") \

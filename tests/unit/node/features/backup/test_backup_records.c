@@ -77,13 +77,17 @@ static void test_a_history_lasts_until_data_is_lost(void **state) {
 static void test_the_last_backup_never_goes_back(void **state) {
     (void)state;
     assert_int_equal(backup_last_read(&own).unix_ms, 0);
-    assert_ok(backup_last_note(&own, &(struct backup_last){ 2000, 7 }));
-    assert_ok(backup_last_note(&own, &(struct backup_last){ 1000, 8 }));
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 2000, 7, 1 }));
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 1000, 8, 0 }));
     assert_int_equal(backup_last_read(&own).unix_ms, 2000);
     assert_int_equal(backup_last_read(&own).permission_until_unix_s, 7);
-    assert_ok(backup_last_note(&own, &(struct backup_last){ 3000, 0 }));
+    assert_ok(backup_last_note(&own, &(struct backup_last){ 3000, 0, 2 }));
     assert_int_equal(backup_last_read(&own).unix_ms, 3000);
     assert_int_equal(backup_last_read(&own).permission_until_unix_s, 0);
+    assert_int_equal(backup_last_read(&own).generation, 2);
+    /* The record of 0.4.0 has no generation. */
+    assert_ok(state_own_put(&own, SPAN_LIT("backup/last"), SPAN_LIT("0123456701234567")));
+    assert_int_equal(backup_last_read(&own).generation, UINT32_MAX);
 }
 
 int main(void) {
