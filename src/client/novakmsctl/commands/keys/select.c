@@ -102,7 +102,7 @@ enum ctl_exit ctl_run_with_key(const struct ctl_options *o) {
     struct ctl_options selected = *o;
     const char **name =
         o->command->id == CTL_VERIFY_STATEMENT ? &selected.keys.name : &selected.operands[0];
-    uint8_t bytes[NAME_BYTES];
+    uint8_t bytes[NAME_BYTES] = { 0 };
     if (o->keys.user != NULL) {
         if (write_user_key(*name, o->keys.user, &(struct writer){ bytes, 0, sizeof(bytes) }).err !=
             E_OK) {
