@@ -107,7 +107,8 @@ def test_a_halt_extends_service_and_nothing_else(chain: Chain, upgrade: Upgrade)
         upgrade.ctl("key", "disable", "leaked", "--version", 1, "--app-id", SAMPLE_APP, *OWNER)
 
         for words in ("key", "enable", "leaked", "--version", 1), ("restore", "halt.backup", "--yes"):
-            assert "the chain has halted" in upgrade.ctl(*words, "--app-id", SAMPLE_APP, *OWNER, code=5)
+            refusal = upgrade.ctl(*words, "--app-id", SAMPLE_APP, *OWNER, code=5)
+            assert "the chain has halted; retry" in refusal  # These words end novakmsctl's retries.
         assert "the chain has halted" in upgrade.approve(3, code=5)
         state = {"incarnation": b"j" * 16, "master_secret_hash": bytes(32),
                  "unix_ms": int(time.time() * 1000),

@@ -72,7 +72,7 @@ OPTIONS = {
     "request sign": "identity sign-with signature yes",
     "rotate": f"{CALLER} {SIGNING} abandon generation permission safe-file skip status until yes",
     "anchor": f"{CLUSTER} dev-dir rpc-url server server-wallet",
-    "approve": f"{CALLER} backup recipient text ttl withdraw yes",
+    "approve": f"{CALLER} backup final-generation recipient text ttl withdraw yes",
     "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",
     "recovery status": f"{NODES}",
     "recovery fetch": f"{CALLER} out recipient",

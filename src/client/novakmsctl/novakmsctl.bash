@@ -56,6 +56,7 @@ _novakmsctl_values() {
     *' --env-file') echo 'FILE' ;;
     *' --expected-public-key') echo '' ;;
     *' --file') echo 'FILE' ;;
+    *' --final-generation') echo '' ;;
     'public-key --format') echo 'hex base64 raw pem jwk address' ;;
     'verify-statement --format') echo 'hex base64 raw pem jwk address' ;;
     *' --format') echo 'hex base64 raw' ;;

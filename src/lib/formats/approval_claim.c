@@ -7,6 +7,20 @@
 
 #include "base/hex.h"
 
+static const struct {
+    const char *verb;
+    const char *noun;
+    const char *field;
+} subjects[] = {
+    [APPROVAL_OF_CODE] = { "Approve", "measurement", "measurement" },
+    [APPROVAL_OF_BACKUP] = { "AcceptBackup", "backup", "backup_hash" },
+    [APPROVAL_OF_FINAL_GENERATION] = { "DeclareFinal", "generation", "final_generation_hash" },
+};
+
+const char *approval_subject_field(enum approval_subject subject) {
+    return subjects[subject].field;
+}
+
 struct span approval_claim_write(const struct approval_claim *claim,
                                  char out[static APPROVAL_CLAIM_TEXT_BYTES]) {
     char registry[WALLET_TEXT_BYTES];
@@ -18,13 +32,11 @@ struct span approval_claim_write(const struct approval_claim *claim,
     if (claim->until_unix_s != 0) {
         (void)snprintf(until, sizeof(until), ":%" PRIu64, claim->until_unix_s);
     }
-    const char *verb = claim->is_backup           ? "AcceptBackup"
-                       : claim->until_unix_s != 0 ? "Approve"
-                                                  : "Withdraw";
+    const char *verb = claim->until_unix_s != 0 ? subjects[claim->subject].verb : "Withdraw";
     int len = snprintf(out, APPROVAL_CLAIM_TEXT_BYTES,
                        "NovaKMS:%s:v1:%" PRIu64 ":%s:secret=0x%s:%s=0x%s%s\n", verb,
                        claim->chain_id, wallet_format(&claim->kms_registry, registry), hash,
-                       claim->is_backup ? "backup" : "measurement", measurement, until);
+                       subjects[claim->subject].noun, measurement, until);
     ASSERT(len > 0 && len < APPROVAL_CLAIM_TEXT_BYTES);
     return span_str(out);
 }

@@ -31,6 +31,7 @@ enum audit_lane { AUDIT_LANE_MAP(AUDIT_LANE_ENUM) AUDIT_LANE_COUNT };
     X(PERMISSION_USED, "permission.used", ACCESS, true)            \
     X(ROTATION_PREPARED, "rotation.prepared", CHANGES, false)      \
     X(ROTATION_ABANDONED, "rotation.abandoned", CHANGES, false)    \
+    X(ROTATION_FINAL, "rotation.final", CHANGES, false)            \
     X(ROTATION_SKIPPED, "rotation.skipped", CHANGES, false)        \
     X(ROTATION_SWITCHED, "rotation.switched", CHANGES, false)      \
     X(VOTER_ADDED, "voter.added", CHANGES, false)                  \

@@ -68,6 +68,10 @@ static void old_head_cb(uint64_t block, uint64_t age_s) {
     }
 }
 
+bool ctl_is_refused_for_halt(const char *text) {
+    return strstr(text, "the chain has halted; retry") != NULL;
+}
+
 bool ctl_chain_take_halt(void) {
     return atomic_exchange(&has_old_head, false);
 }

@@ -17,6 +17,8 @@ RC ctl_chain_open(struct chain **out, const struct registry_chain_cfg *cfg, stru
 void ctl_chain_await_members(struct novakms *client, const struct novakms_cfg *cfg);
 /* Returns true if an old head was accepted since the last call. */
 bool ctl_chain_take_halt(void);
+/* Returns true if the error message is a node's refusal during a halt, which outlasts any retries. */
+bool ctl_is_refused_for_halt(const char *text);
 
 /* A read of other contracts, at the block "latest". It prefers a server with a fresh head, but needs none. */
 struct ctl_rpc_task {

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The custodians' acceptances of backups. They form a second ledger, whose "measurements" are hashes of backups
- * and which has no withdrawals or eras. It is only in this node's memory, because a node that awaits a restore
- * has neither a store that it could trust nor voters. */
+/* The custodians' acceptances of backups and of a final generation. They form a second ledger without
+ * withdrawals, whose "measurements" are those hashes. Its "era" is the subject, so that no acceptance counts for
+ * another subject with the same hash. It is only in this node's memory, because a node that joins or awaits a
+ * restore has neither a store that it could trust nor voters. */
 #include <stdlib.h>
 
 #include "features/approval/internal.h"
 
 /* Returns a ledger that borrows the acceptances under that root. The caller holds the mutex. */
 static struct approval_ledger ledger_of(const struct admission *a, const uint8_t *root,
-                                        uint64_t now_unix_ms) {
+                                        uint64_t subject, uint64_t now_unix_ms) {
     struct approval_ledger ledger = admission_empty_ledger(a);
+    ledger.era = subject;
     ledger.at = a->acceptances;
     ledger.count = generation_hash_equal(root, a->acceptance_root) ? a->acceptance_count : 0;
     ledger.now_unix_s = now_unix_ms / 1000;
@@ -19,8 +21,8 @@ static struct approval_ledger ledger_of(const struct admission *a, const uint8_t
 /* Replaces *out with the acceptances that have not expired, and leaves space for one more. The caller holds the
  * mutex. */
 static RC copy_current(const struct admission *a, const struct admission_view *view,
-                       struct admission_ledger *out) {
-    const struct approval_ledger all = ledger_of(a, view->standing.root, view->unix_ms);
+                       uint64_t subject, struct admission_ledger *out) {
+    const struct approval_ledger all = ledger_of(a, view->standing.root, subject, view->unix_ms);
     admission_ledger_close(out);
     out->decisions = calloc(all.count + 1, sizeof(*out->decisions));
     ENSURE(out->decisions != NULL, NOMEM);
@@ -36,9 +38,9 @@ static RC copy_current(const struct admission *a, const struct admission_view *v
 }
 
 RC admission_acceptances_read(struct admission *a, const struct admission_view *view,
-                              struct admission_ledger *out) {
+                              enum approval_subject subject, struct admission_ledger *out) {
     (void)pthread_mutex_lock(&a->mutex);
-    const struct rc rc = copy_current(a, view, out);
+    const struct rc rc = copy_current(a, view, subject, out);
     (void)pthread_mutex_unlock(&a->mutex);
     return rc;
 }
@@ -47,7 +49,7 @@ RC admission_acceptance_add(struct admission *a, const struct admission_view *vi
                             const struct approval_decision *decision, struct status *why) {
     struct admission_ledger next = { 0 };
     (void)pthread_mutex_lock(&a->mutex);
-    struct rc rc = copy_current(a, view, &next);
+    struct rc rc = copy_current(a, view, decision->era, &next);
     if (rc.err == E_OK && !approval_may_add(&next.rules, decision, why)) {
         rc = ERR(DENIED);
     }
@@ -69,7 +71,8 @@ void admission_count_acceptances(struct admission *admission,
                                  const uint8_t hash[static APPROVAL_MEASUREMENT_BYTES],
                                  uint64_t now_unix_ms, struct approval_tally *out) {
     (void)pthread_mutex_lock(&admission->mutex);
-    const struct approval_ledger ledger = ledger_of(admission, root, now_unix_ms);
+    const struct approval_ledger ledger =
+        ledger_of(admission, root, APPROVAL_OF_BACKUP, now_unix_ms);
     approval_count(&ledger, hash, out);
     (void)pthread_mutex_unlock(&admission->mutex);
 }

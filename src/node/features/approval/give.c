@@ -87,8 +87,8 @@ static bool is_approved(const struct admission *a, const struct admission_view *
     if (request->requester.is_verified && request->is_in_use && !view->is_serving) {
         return admission_can_agree(a, view, why);
     }
-    return judge(a, view, request, why) && await_proof(a, view, why) &&
-           judge(a, view, request, why);
+    return judge(a, view, request, why) && approval_may_upgrade(&view->standing, why) &&
+           await_proof(a, view, why) && judge(a, view, request, why);
 }
 
 bool admission_may_give(struct admission *admission, const struct auth_instance *member,

@@ -8,6 +8,7 @@
 #include "auth_base/bucket.h"
 #include "base/secret.h"
 #include "features/approval/admission.h"
+#include "formats/approval_claim.h"
 
 _Static_assert(APPROVAL_CUSTODIAN_COUNT_MAX == CUSTODIAN_COUNT_MAX, "a ledger has all custodians");
 _Static_assert(APPROVAL_KEY_BYTES == AGE_KEY_BYTES, "a custodian is an age recipient");
@@ -41,7 +42,7 @@ struct admission {
     struct approval_roll roll;
     struct admission_summary summary;
     struct auth_bucket bucket; /* For ApprovalService. */
-    /* Of backups, under acceptance_root. At most APPROVAL_PER_CUSTODIAN_COUNT_MAX for each custodian. */
+    /* Under acceptance_root. At most APPROVAL_PER_CUSTODIAN_COUNT_MAX for each custodian. */
     struct approval_decision *acceptances;
     size_t acceptance_count;
     uint8_t acceptance_root[KEYS_HASH_BYTES];
@@ -80,9 +81,9 @@ void admission_record(const struct admission *a, const struct admission_view *vi
 
 /* ---- acceptances.c ---- */
 
-/* Like admission_ledger_read, for the acceptances of backups under the view's master secret. NOMEM. */
+/* Like admission_ledger_read, for the acceptances of that subject under the view's master secret. NOMEM. */
 RC admission_acceptances_read(struct admission *a, const struct admission_view *view,
-                              struct admission_ledger *out);
+                              enum approval_subject subject, struct admission_ledger *out);
 /* Adds an acceptance, and drops those of another master secret. DENIED, with *why from approval_may_add. NOMEM. */
 RC admission_acceptance_add(struct admission *a, const struct admission_view *view,
                             const struct approval_decision *decision, struct status *why);

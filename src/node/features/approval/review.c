@@ -72,7 +72,8 @@ void admission_review(struct admission *admission, const struct wallet *self,
     struct review r = { .admission = a, .summary.threshold = a->cfg.custodians->needed };
     admission_look(a, &r.view);
     admission_take_gifts(a, r.view.standing.root);
-    bool can_agree = admission_can_agree(a, &r.view, &why);
+    bool can_agree =
+        admission_can_agree(a, &r.view, &why) && approval_may_upgrade(&r.view.standing, &why);
     r.is_proven = can_agree && admission_is_proven(a, &a->proof) &&
                   span_equal((struct span){ r.view.incarnation, STORE_WRITER_BYTES },
                              (struct span){ a->proof.incarnation, STORE_WRITER_BYTES });

@@ -14,6 +14,7 @@
 #include "dispatch/checks.h"
 #include "features/approval/internal.h"
 #include "formats/approval_claim.h"
+#include "keys/generations.h"
 
 #define CHALLENGE_MS 300000u
 /* The time of issue and the decision. */
@@ -29,7 +30,7 @@ struct run {
     struct admission_ledger ledger;
     uint32_t number; /* Of the custodian. */
     struct approval_decision decision;
-    bool is_backup; /* The ledger and the decision are about backups (acceptances.c). */
+    enum approval_subject subject; /* Unless it is code, the ledger is that of acceptances.c. */
 };
 
 static void run_close(struct run *run) {
@@ -40,6 +41,38 @@ static enum dispatch_outcome fail(struct run *run, struct rc rc) {
     status_set(&run->call->why, STATUS_UNAVAILABLE, "the node cannot process approvals now: %s",
                err_text(rc.err));
     return DISPATCH_FAILED;
+}
+
+/* ---- Preconditions ---- */
+
+/* Checks that the decision's generation can be final, and with has_threshold makes it so. */
+static bool offer_final(const struct run *run, bool has_threshold, struct status *why) {
+    struct keys_ring *keys = run->admission->cfg.shared->keys;
+    const struct span root = { run->view.standing.root, KEYS_HASH_BYTES };
+    const uint8_t *hash = run->decision.measurement;
+    struct rotation *r = span_is_zero(root) ? NULL : keys_rotation_lock(keys, root.ptr);
+    if (r == NULL) {
+        status_set(why, STATUS_UNAVAILABLE, "this node does not hold the master secret");
+        return false;
+    }
+    const struct rc rc =
+        has_threshold ? rotation_declare_final(r, hash, why) : rotation_check_final(r, hash, why);
+    keys_rotation_unlock(keys, r);
+    return rc.err == E_OK;
+}
+
+/* Returns true if the state of the generations allows the decision. It always allows a withdrawal. */
+static bool check_generations(const struct run *run, struct status *why) {
+    bool is_allowed = true;
+    if (run->subject == APPROVAL_OF_FINAL_GENERATION) {
+        is_allowed = offer_final(run, false, why);
+    } else if (run->subject == APPROVAL_OF_CODE && run->decision.until_unix_s != 0) {
+        is_allowed = approval_may_upgrade(&run->view.standing, why);
+    }
+    if (!is_allowed) {
+        why->code = STATUS_FAILED_PRECONDITION;
+    }
+    return is_allowed;
 }
 
 /* ---- Reading ---- */
@@ -54,7 +87,8 @@ static enum dispatch_outcome read_ledger(struct run *run) {
 }
 
 static enum dispatch_outcome read_acceptances(struct run *run) {
-    struct rc rc = admission_acceptances_read(run->admission, &run->view, &run->ledger);
+    struct rc rc =
+        admission_acceptances_read(run->admission, &run->view, run->subject, &run->ledger);
     return rc.err == E_OK ? DISPATCH_ANSWERED : fail(run, rc);
 }
 
@@ -63,7 +97,7 @@ static enum dispatch_outcome read_acceptances(struct run *run) {
 static enum dispatch_outcome read_latest(struct run *run) {
     struct dispatch_call *call = run->call;
     admission_look(run->admission, &run->view);
-    if (run->is_backup) {
+    if (run->subject != APPROVAL_OF_CODE) {
         return read_acceptances(run);
     }
     if (!admission_can_agree(run->admission, &run->view, &call->why)) {
@@ -130,9 +164,13 @@ static RC approval_out(const struct run *run, const struct approval_tally *tally
         one->message.until_unix_s = tally->until_unix_s[i];
         approval->list[message->n_custodians++] = &one->message;
     }
+    ProtobufCBinaryData *const fields[] = {
+        [APPROVAL_OF_CODE] = &message->measurement,
+        [APPROVAL_OF_BACKUP] = &message->backup_hash,
+        [APPROVAL_OF_FINAL_GENERATION] = &message->final_generation_hash,
+    };
     *out = message;
-    return bytes_out(arena, tally->measurement, sizeof(tally->measurement),
-                     run->is_backup ? &message->backup_hash : &message->measurement);
+    return bytes_out(arena, tally->measurement, sizeof(tally->measurement), fields[run->subject]);
 }
 
 static RC list_approvals_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
@@ -197,7 +235,10 @@ enum dispatch_outcome approval_list_decisions(struct dispatch_worker *worker,
                                               Novakms__V1__ListApprovalsResponse *out) {
     (void)worker;
     AUTO(run_close)
-    struct run run = { .admission = call->state, .call = call, .is_backup = in->backups != 0 };
+    struct run run = { .admission = call->state, .call = call };
+    run.subject = in->final_generations ? APPROVAL_OF_FINAL_GENERATION
+                  : in->backups         ? APPROVAL_OF_BACKUP
+                                        : APPROVAL_OF_CODE;
     enum dispatch_outcome outcome = read_latest(&run);
     if (outcome != DISPATCH_ANSWERED) {
         return outcome;
@@ -224,27 +265,41 @@ static bool find_custodian(struct run *run, const char *text, struct status *why
     return run->number != 0;
 }
 
+/* Sets run->subject, and returns its hash. Accepts NULL. */
+static struct span subject_in(struct run *run, const Novakms__V1__ApprovalDecision *in) {
+    if (in != NULL && in->final_generation_hash.len > 0) {
+        run->subject = APPROVAL_OF_FINAL_GENERATION;
+        return dispatch_span(in->final_generation_hash);
+    }
+    if (in != NULL && in->backup_hash.len > 0) {
+        run->subject = APPROVAL_OF_BACKUP;
+        return dispatch_span(in->backup_hash);
+    }
+    run->subject = APPROVAL_OF_CODE;
+    return in == NULL ? SPAN_EMPTY : dispatch_span(in->measurement);
+}
+
 /* Fills run->number, and the fields of run->decision that the custodian chooses. */
 static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in,
                         struct status *why) {
-    run->is_backup = in != NULL && in->backup_hash.len > 0;
-    const struct span subject =
-        in == NULL ? SPAN_EMPTY : dispatch_span(run->is_backup ? in->backup_hash : in->measurement);
-    if (in == NULL || subject.len != APPROVAL_MEASUREMENT_BYTES || span_is_zero(subject)) {
-        status_set(why, STATUS_INVALID_ARGUMENT, "%s: must have %d bytes, not all zero",
-                   run->is_backup ? "backup_hash" : "measurement", APPROVAL_MEASUREMENT_BYTES);
+    const struct span hash = subject_in(run, in);
+    const char *field = approval_subject_field(run->subject);
+    if (in == NULL || hash.len != APPROVAL_MEASUREMENT_BYTES || span_is_zero(hash)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s: must have %d bytes, not all zero", field,
+                   APPROVAL_MEASUREMENT_BYTES);
         return false;
     }
-    if (run->is_backup && (in->measurement.len > 0 || in->until_unix_s == 0)) {
-        status_set(
-            why, STATUS_INVALID_ARGUMENT, "%s",
-            in->measurement.len > 0
-                ? "backup_hash: cannot be given with a measurement"
-                : "until_unix_s: the acceptance of a backup cannot be withdrawn; it ends when "
-                  "it expires or the node exits");
+    if (in->measurement.len + in->backup_hash.len + in->final_generation_hash.len > hash.len) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "%s: cannot be given with a measurement or another hash", field);
         return false;
     }
-    memcpy(run->decision.measurement, subject.ptr, APPROVAL_MEASUREMENT_BYTES);
+    if (run->subject != APPROVAL_OF_CODE && in->until_unix_s == 0) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "until_unix_s: a decision on a backup or a generation cannot be withdrawn");
+        return false;
+    }
+    memcpy(run->decision.measurement, hash.ptr, APPROVAL_MEASUREMENT_BYTES);
     run->decision.until_unix_s = in->until_unix_s;
     return find_custodian(run, in->recipient, why);
 }
@@ -266,17 +321,21 @@ static RC write_ticket(const struct run *run, uint64_t issued_at_ms, struct writ
 }
 
 /* The incarnation changes with the master secret, and whenever the store loses its records. The salt keeps
- * the response for a backup from approving code with the same hash, and the reverse. */
+ * the response for one subject from counting for another with the same hash. */
 static RC make_nonce(const struct run *run, struct span ticket,
                      uint8_t nonce[static APPROVAL_CLAIM_NONCE_BYTES]) {
+    static const char *const salts[] = {
+        [APPROVAL_OF_CODE] = "nova-kms:approval:challenge:1",
+        [APPROVAL_OF_BACKUP] = "nova-kms:approval:backup-challenge:1",
+        [APPROVAL_OF_FINAL_GENERATION] = "nova-kms:approval:final-challenge:1",
+    };
     const struct secret *key = &run->admission->challenge_key;
     uint8_t bytes[TICKET_BYTES + KEYS_HASH_BYTES + STORE_WRITER_BYTES];
     struct writer info = { bytes, 0, sizeof(bytes) };
     TRY(write_span(&info, ticket));
     TRY(write_span(&info, (struct span){ run->view.standing.newest, KEYS_HASH_BYTES }));
     TRY(write_span(&info, (struct span){ run->view.incarnation, STORE_WRITER_BYTES }));
-    const struct hkdf in = { span_str(run->is_backup ? "nova-kms:approval:backup-challenge:1"
-                                                     : "nova-kms:approval:challenge:1"),
+    const struct hkdf in = { span_str(salts[run->subject]),
                              { key->ptr, key->len },
                              writer_span(&info) };
     return hkdf(&in, nonce, APPROVAL_CLAIM_NONCE_BYTES);
@@ -287,7 +346,7 @@ static RC seal_challenge(const struct run *run, struct span ticket, ProtobufCBin
     struct approval_claim claim = { .chain_id = cfg->shared->chain_id,
                                     .kms_registry = cfg->shared->kms_registry,
                                     .until_unix_s = run->decision.until_unix_s,
-                                    .is_backup = run->is_backup };
+                                    .subject = run->subject };
     memcpy(claim.secret_hash, run->view.standing.root, sizeof(claim.secret_hash));
     memcpy(claim.measurement, run->decision.measurement, sizeof(claim.measurement));
     /* The arena is wiped when the call ends. */
@@ -323,6 +382,9 @@ enum dispatch_outcome approval_get_challenge(struct dispatch_worker *worker,
     enum dispatch_outcome outcome = read_latest(&run);
     if (outcome != DISPATCH_ANSWERED) {
         return outcome;
+    }
+    if (!check_generations(&run, &call->why)) {
+        return DISPATCH_FAILED;
     }
     struct rc rc = challenge_out(&run, out);
     return rc.err == E_OK ? DISPATCH_ANSWERED : fail(&run, rc);
@@ -360,7 +422,10 @@ RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitAppr
     m->state = run;
     ENSURE(decision_in(run, in->decision, &m->why), INVALID);
     admission_look(run->admission, &run->view);
-    ENSURE(run->is_backup || admission_can_agree(run->admission, &run->view, &m->why), UNAVAILABLE);
+    ENSURE(run->subject != APPROVAL_OF_CODE ||
+               admission_can_agree(run->admission, &run->view, &m->why),
+           UNAVAILABLE);
+    ENSURE(check_generations(run, &m->why), INVALID);
     return check_response(run, in).err == E_OK
                ? OK
                : FAIL(&m->why, DENIED,
@@ -405,6 +470,21 @@ static enum dispatch_outcome store_decision(struct run *run) {
     return DISPATCH_ANSWERED;
 }
 
+static enum dispatch_outcome count_declaration(struct run *run, const char *hash) {
+    struct approval_tally tally;
+    /* Event approval.final: A custodian declared a generation final on this node. See
+     * docs/operators/runbooks/generations.md#the-contract-is-full. */
+    LOG(WARN, "approval.final", "custodian=%" PRIu32 " hash=0x%s", run->number, hash);
+    audit_note(run->admission->cfg.shared->audit, AUDIT_ROTATION_FINAL, NULL,
+               "custodian=%" PRIu32 " hash=0x%s", run->number, hash);
+    if (read_acceptances(run) != DISPATCH_ANSWERED) {
+        return DISPATCH_FAILED;
+    }
+    approval_count(&run->ledger.rules, run->decision.measurement, &tally);
+    return offer_final(run, tally.approved_until_unix_s != 0, &run->call->why) ? DISPATCH_ANSWERED
+                                                                               : DISPATCH_FAILED;
+}
+
 static enum dispatch_outcome store_acceptance(struct run *run) {
     const struct approval_decision *d = &run->decision;
     char hash[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
@@ -413,6 +493,9 @@ static enum dispatch_outcome store_acceptance(struct run *run) {
         return rc.err == E_DENIED ? DISPATCH_FAILED : fail(run, rc);
     }
     hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, hash);
+    if (run->subject == APPROVAL_OF_FINAL_GENERATION) {
+        return count_declaration(run, hash);
+    }
     /* Event approval.backup: A custodian accepted a backup on this node. See
      * docs/operators/backup.md#accept-a-backup-of-a-retired-generation. */
     LOG(INFO, "approval.backup", "custodian=%" PRIu32 " hash=0x%s until=%" PRIu64, run->number,
@@ -457,8 +540,9 @@ enum dispatch_outcome approval_submit(struct dispatch_worker *worker, struct dis
     AUTO(run_close) struct run run = *(const struct run *)call->state;
     struct approval_tally tally;
     run.call = call;
-    const enum dispatch_outcome outcome =
-        run.is_backup ? store_acceptance(&run) : replicate_decision(worker->shared, &run);
+    const enum dispatch_outcome outcome = run.subject != APPROVAL_OF_CODE
+                                              ? store_acceptance(&run)
+                                              : replicate_decision(worker->shared, &run);
     if (outcome != DISPATCH_ANSWERED) {
         return outcome;
     }

@@ -58,9 +58,33 @@ static RC check_not_held(struct backup_call *c) {
     return OK;
 }
 
+/* A node that has missed a rotation still takes writes, which must not leave it under the retired secret. A skip
+ * lifts this, so that its data can be saved. An owner who knows that secret gains nothing by a skip: they could as
+ * well give this node a successor of their own. */
+static RC check_not_behind(struct backup_call *c) {
+    struct keys_ring *keys = c->service->cfg.shared->keys;
+    const struct rotation *rotation = keys_rotation_lock(keys, c->root);
+    ENSURE(rotation != NULL, NOMEM);
+    const bool is_behind = rotation_is_behind(rotation);
+    const bool is_switching = rotation_pending(rotation) != NULL;
+    keys_rotation_unlock(keys, rotation);
+    if (!is_behind) {
+        return OK;
+    }
+    if (is_switching) {
+        return FAIL_FOR(&c->why, UNAVAILABLE, CHAIN_CHECK_PENDING,
+                        "a new generation is being checked on chain; try again");
+    }
+    return FAIL(&c->why, UNAVAILABLE,
+                "this node lacks the newest generation, and exports nothing under a retired one; "
+                "try another node. To save this node's data, custodians give it their shares, or "
+                "the owner skips the entry: see docs/operators/runbooks/generations.md");
+}
+
 /* Whoever has an old secret can forge the header and the head of a file, and would get today's data under that
  * secret. So a file never continues after a rotation. The caller starts a new one. */
 static RC check_newest(struct backup_call *c) {
+    TRY(check_not_behind(c));
     if (c->generation == backup_call_newest(c)) {
         return OK;
     }

@@ -46,7 +46,6 @@ static bool apply(const struct rotator *self, const uint8_t *root,
         uint64_t *until_ms =
             chain_is_halted(self->chain) ? &r->halted_until_ms : &r->fresh_until_ms;
         *until_ms = max_of(*until_ms, fresh_until_ms);
-        r->served_count = state_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
     return true;
@@ -129,6 +128,21 @@ static void locked_read(struct rotator *self) {
     self->answered_count = asked_count;
     self->has_news = true;
     (void)pthread_cond_broadcast(&self->changed);
+}
+
+/* A rotation needs every voter, so only a node that is cut off can miss one altogether. */
+static void locked_note_served(struct rotator *self) {
+    const struct state_shared *shared = self->cfg.shared;
+    struct status why;
+    (void)state_store_lock(shared->kv);
+    const bool has_majority = replica_can_agree(shared->replica, &why);
+    state_store_unlock(shared->kv, false);
+    struct rotation *r =
+        has_majority && !state_is_stranded(shared->readiness) ? rotator_locked_open(self) : NULL;
+    if (r != NULL) {
+        r->served_count = r->chain.count;
+        keys_rotation_unlock(shared->keys, r);
+    }
 }
 
 /* What the state is waiting for. */
@@ -348,6 +362,7 @@ static void locked_step(struct rotator *self) {
         self->has_news = false;
         return;
     }
+    locked_note_served(self);
     locked_follow_members(self, &needs);
     if (self->order.number != 0 && self->order.failed_at_ms == 0) {
         locked_take_order(self);

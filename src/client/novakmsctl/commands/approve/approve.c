@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The approve command. Whoever controls the registry can list a false node, which may swallow a decision or relay
  * the challenge of another. So the command checks the text in each challenge, repeats an approval on every
- * node that does not show it afterwards, and sends a withdrawal to all nodes. The acceptance of a backup also goes
- * to all nodes, because they do not replicate it. */
+ * node that does not show it afterwards, and sends a withdrawal to all nodes. A decision on a backup or a final
+ * generation also goes to all nodes, because they do not replicate it. */
 #include "novakmsctl/commands/approve/approve.h"
 
 #include <inttypes.h>
@@ -27,6 +27,29 @@
 typedef Novakms__V1__ListApprovalsResponse approval_list;
 
 /* ---- Text ---- */
+
+static const struct {
+    const char *argument;
+    const char *label;
+    const char *noun;
+    const char *warning; /* NULL: none. */
+    const char *question;
+} wording[] = {
+    [APPROVAL_OF_CODE] = { "MEASUREMENT", "approve", "approval", NULL,
+                           "This code will get every key of the cluster. Approve it?" },
+    [APPROVAL_OF_BACKUP] = { "--backup", "backup", "acceptance",
+                             "Accept only a hash that was recorded before the rotation, and that "
+                             "you have from a source other than the requester. Whoever has the "
+                             "retired generation can forge a backup, including its date.",
+                             "This backup can replace keys and data of every application. Accept "
+                             "it?" },
+    [APPROVAL_OF_FINAL_GENERATION] = { "--final-generation", "final", "declaration",
+                                       "Take the hash from your own record of the last real "
+                                       "rotation, not from a node, the chain or the requester. A "
+                                       "retired generation may have leaked.",
+                                       "Whoever knows this generation will speak for the cluster. "
+                                       "Declare it final?" },
+};
 
 static struct span span_of(ProtobufCBinaryData data) {
     return (struct span){ data.data, data.len };
@@ -58,13 +81,28 @@ static void print_cluster(FILE *out, const struct approval_claim *claim) {
                   hash_text((struct span){ claim->secret_hash, HASH_BYTES }, hash));
 }
 
+static enum approval_subject subject_of(const Novakms__V1__Approval *approval) {
+    if (approval->final_generation_hash.len > 0) {
+        return APPROVAL_OF_FINAL_GENERATION;
+    }
+    return approval->backup_hash.len > 0 ? APPROVAL_OF_BACKUP : APPROVAL_OF_CODE;
+}
+
+static ProtobufCBinaryData hash_of(const Novakms__V1__Approval *approval) {
+    if (approval->final_generation_hash.len > 0) {
+        return approval->final_generation_hash;
+    }
+    return approval->backup_hash.len > 0 ? approval->backup_hash : approval->measurement;
+}
+
 static void print_approval(const Novakms__V1__Approval *approval, uint32_t threshold) {
     char hash[HASH_TEXT_BYTES];
     char until[TIME_TEXT_BYTES];
-    const bool is_backup = approval->backup_hash.len > 0;
-    printf("%s: ",
-           hash_text(span_of(is_backup ? approval->backup_hash : approval->measurement), hash));
-    if (is_backup) {
+    printf("%s: ", hash_text(span_of(hash_of(approval)), hash));
+    if (subject_of(approval) == APPROVAL_OF_FINAL_GENERATION) {
+        printf("%zu of the %" PRIu32 " required custodians have declared it final\n",
+               approval->n_custodians, threshold);
+    } else if (subject_of(approval) == APPROVAL_OF_BACKUP) {
         printf("%zu of the %" PRIu32 " required custodians have accepted", approval->n_custodians,
                threshold);
         const uint64_t until_s = approval->approved_until_unix_s;
@@ -128,11 +166,9 @@ static json_t *approval_json(const Novakms__V1__Approval *approval) {
                              ctl_json_text(one->name), "until", ctl_json_u64(one->until_unix_s)));
     }
     uint64_t until_s = approval->approved_until_unix_s;
-    const bool is_backup = approval->backup_hash.len > 0;
-    return json_pack("{s:o,s:o,s:o}", is_backup ? "backup_hash" : "measurement",
-                     hash_json(is_backup ? approval->backup_hash : approval->measurement),
-                     "approved_until", until_s == 0 ? json_null() : ctl_json_u64(until_s),
-                     "custodians", custodians);
+    return json_pack("{s:o,s:o,s:o}", approval_subject_field(subject_of(approval)),
+                     hash_json(hash_of(approval)), "approved_until",
+                     until_s == 0 ? json_null() : ctl_json_u64(until_s), "custodians", custodians);
 }
 
 static json_t *list_json(const approval_list *list) {
@@ -185,7 +221,8 @@ static enum ctl_exit find_nodes(const struct ctl_options *o, struct ctl_nodes *n
 static const approval_list *ask_list(struct ctl_nodes *nodes, struct ctl_node *node,
                                      struct ctl_answer *answer, struct approval_claim *claim) {
     Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
-    request.backups = claim->is_backup;
+    request.backups = claim->subject == APPROVAL_OF_BACKUP;
+    request.final_generations = claim->subject == APPROVAL_OF_FINAL_GENERATION;
     ctl_node_call_approval(nodes, node, &request.base, answer);
     const approval_list *list = (const approval_list *)answer->message;
     if (list == NULL) {
@@ -248,23 +285,42 @@ static void decision_close(struct decision *d) {
     ctl_answer_close(&d->failed);
 }
 
+/* Sets the claim's subject, and returns its hash as typed. Returns NULL after an error message. */
+static const char *read_subject(const struct ctl_options *o, struct approval_claim *claim) {
+    const char *backup = o->approve.backup;
+    const char *final = o->approve.final_generation;
+    if (backup == NULL && final == NULL) {
+        return o->operands[0];
+    }
+    claim->subject = final != NULL ? APPROVAL_OF_FINAL_GENERATION : APPROVAL_OF_BACKUP;
+    if (o->approve.withdraw) {
+        ctl_complain("%s", final != NULL
+                               ? "the declaration of a final generation cannot be withdrawn."
+                               : "the acceptance of a backup cannot be withdrawn. It ends when it "
+                                 "expires or the node exits.");
+        return NULL;
+    }
+    if (o->operand_count > 0 || (backup != NULL && final != NULL)) {
+        ctl_complain("give either %s or %s.", o->operand_count > 0 ? "MEASUREMENT" : "--backup",
+                     wording[claim->subject].argument);
+        return NULL;
+    }
+    return final != NULL ? final : backup;
+}
+
 static enum ctl_exit read_claim(const struct ctl_options *o, struct decision *d) {
     static struct ctl_share_file file; /* Too large for the stack. */
-    d->claim.is_backup = o->approve.backup != NULL;
-    struct span text = text_setting(d->claim.is_backup ? o->approve.backup : o->operands[0]);
     struct status why = { 0 };
-    if (d->claim.is_backup && (o->operand_count > 0 || o->approve.withdraw)) {
-        ctl_complain("%s", o->approve.withdraw ? "the acceptance of a backup cannot be withdrawn. "
-                                                 "It ends when it expires or the node exits."
-                                               : "give either MEASUREMENT or --backup.");
+    const char *typed = read_subject(o, &d->claim);
+    if (typed == NULL) {
         return CTL_USAGE;
     }
+    struct span text = text_setting(typed);
     if (span_has_prefix(text, SPAN_LIT("0x")) || span_has_prefix(text, SPAN_LIT("0X"))) {
         text = (struct span){ text.ptr + 2, text.len - 2 };
     }
     if (hex_decode(text, d->claim.measurement, HASH_BYTES).err != E_OK) {
-        ctl_complain("%s must be 0x and 64 hex digits.",
-                     d->claim.is_backup ? "--backup" : "MEASUREMENT");
+        ctl_complain("%s must be 0x and 64 hex digits.", wording[d->claim.subject].argument);
         return CTL_USAGE;
     }
     if (o->approve.withdraw ? o->ttl_ms != 0 : o->ttl_ms > APPROVAL_CLAIM_LIFETIME_S_MAX * 1000) {
@@ -294,7 +350,7 @@ static void describe(FILE *out, const struct decision *d, const approval_list *l
     print_cluster(out, &d->claim);
     (void)fprintf(out, "running      %s\n", hash_text(span_of(list->own_measurement), hash));
     print_waiting(out, list, measurement);
-    (void)fprintf(out, "%-12s %s\nuntil        %s\n", d->claim.is_backup ? "backup" : "approve",
+    (void)fprintf(out, "%-12s %s\nuntil        %s\n", wording[d->claim.subject].label,
                   hash_text(measurement, hash), time_text(d->claim.until_unix_s, until));
 }
 
@@ -306,10 +362,8 @@ static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
     if (!d->has_cluster) {
         ctl_warn("without --text, only the node says which cluster this is.");
     }
-    if (d->claim.is_backup) {
-        ctl_warn("Accept only a hash that was recorded before the rotation, and that you have from "
-                 "a source other than the requester. Whoever has the retired generation can forge "
-                 "a backup, including its date.");
+    if (wording[d->claim.subject].warning != NULL) {
+        ctl_warn("%s", wording[d->claim.subject].warning);
     }
     d->has_cluster = true;
     d->is_confirmed = true;
@@ -325,10 +379,7 @@ static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
         return CTL_USAGE;
     }
     describe(terminal, d, list);
-    (void)fprintf(terminal, "%s Type yes: ",
-                  d->claim.is_backup
-                      ? "This backup can replace keys and data of every application. Accept it?"
-                      : "This code will get every key of the cluster. Approve it?");
+    (void)fprintf(terminal, "%s Type yes: ", wording[d->claim.subject].question);
     (void)fflush(terminal);
     bool is_yes =
         fgets(answer, sizeof(answer), terminal) != NULL && text_is(text_setting(answer), "yes");
@@ -360,10 +411,11 @@ static size_t count_in(const struct ctl_answer *submitted) {
                                                           : response->approval->n_custodians;
 }
 
-/* Moves the outcome of a call into the decision. For a backup it keeps the lowest count of acceptances, because
- * any node may get the restore. */
+/* Moves the outcome of a call into the decision. Of a decision that nodes do not replicate, it keeps the
+ * lowest count, because each node needs the threshold. */
 static void keep(struct decision *d, struct ctl_answer *answer) {
-    if (d->claim.is_backup && answer->message != NULL && count_in(answer) > count_in(&d->done)) {
+    if (d->claim.subject != APPROVAL_OF_CODE && answer->message != NULL &&
+        count_in(answer) > count_in(&d->done)) {
         ctl_answer_close(answer);
         return;
     }
@@ -384,8 +436,12 @@ static bool submit(struct decision *d, struct ctl_node *node, char *recipient) {
     char text[APPROVAL_CLAIM_TEXT_BYTES];
     uint8_t nonce[APPROVAL_CLAIM_NONCE_BYTES];
     decision.recipient = recipient;
-    *(d->claim.is_backup ? &decision.backup_hash : &decision.measurement) =
-        (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
+    ProtobufCBinaryData *const fields[] = {
+        [APPROVAL_OF_CODE] = &decision.measurement,
+        [APPROVAL_OF_BACKUP] = &decision.backup_hash,
+        [APPROVAL_OF_FINAL_GENERATION] = &decision.final_generation_hash,
+    };
+    *fields[d->claim.subject] = (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
     decision.until_unix_s = d->claim.until_unix_s;
     ask.decision = &decision;
     ctl_node_call_approval(d->nodes, node, &ask.base, &asked);
@@ -432,8 +488,8 @@ static enum ctl_exit decide_on(struct decision *d, struct ctl_node *node,
     uint64_t until_s = until_in(list, d->claim.measurement, custodian->number);
     d->was_approved = d->was_approved || until_s != 0;
     /* A node that shows no approval may still be about to receive a delayed one. */
-    if (!d->options->approve.withdraw && !d->claim.is_backup && until_s >= d->claim.until_unix_s &&
-        d->done.message != NULL) {
+    if (!d->options->approve.withdraw && d->claim.subject == APPROVAL_OF_CODE &&
+        until_s >= d->claim.until_unix_s && d->done.message != NULL) {
         return CTL_DONE;
     }
     enum ctl_exit code = confirm(d, list);
@@ -456,7 +512,7 @@ static enum ctl_exit tell(const struct decision *d) {
     if (d->options->json) {
         return ctl_json_print(approval_json(response->approval));
     }
-    printf("your %s is %s\n", d->claim.is_backup ? "acceptance" : "approval",
+    printf("your %s is %s\n", wording[d->claim.subject].noun,
            d->options->approve.withdraw ? "withdrawn" : "recorded");
     print_approval(response->approval, d->threshold);
     return CTL_DONE;
@@ -477,8 +533,8 @@ static enum ctl_exit decide(struct decision *d) {
         enum ctl_exit code = decide_on(d, node, custodian);
         /* A false node must not keep a withdrawal or an acceptance from the others. */
         has_false_node = has_false_node || code == CTL_PERMISSION;
-        const bool goes_on =
-            d->options->approve.withdraw || (d->claim.is_backup && code == CTL_PERMISSION);
+        const bool goes_on = d->options->approve.withdraw ||
+                             (d->claim.subject != APPROVAL_OF_CODE && code == CTL_PERMISSION);
         if (code != CTL_DONE && !goes_on) {
             return code;
         }
@@ -537,7 +593,7 @@ static enum ctl_exit approve(struct decision *d) {
 }
 
 /* Nodes that the anchor excludes get nothing, and the anchor stays as it is. */
-static enum ctl_exit accept_backup(struct decision *d) {
+static enum ctl_exit accept_on_each(struct decision *d) {
     const enum ctl_exit code = find_nodes(d->options, d->nodes);
     if (code != CTL_DONE) {
         return code;
@@ -545,7 +601,8 @@ static enum ctl_exit accept_backup(struct decision *d) {
     for (size_t i = 0; i < d->nodes->count; i++) {
         const struct ctl_node *node = &d->nodes->at[i];
         if (node->standing != CTL_NODE_IGNORED && !is_usable(node)) {
-            ctl_warn("warning: %s cannot record the acceptance now.", node->server);
+            ctl_warn("warning: %s cannot record the %s now.", node->server,
+                     wording[d->claim.subject].noun);
         }
     }
     return decide(d);
@@ -584,7 +641,8 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
     AUTO(ctl_key_close) struct ctl_key key = { 0 };
     AUTO(decision_close) struct decision d = { .options = o, .nodes = nodes, .key = &key };
     enum ctl_exit code = CTL_DONE;
-    const bool is_decision = o->operand_count > 0 || o->approve.backup != NULL;
+    const bool is_decision =
+        o->operand_count > 0 || o->approve.backup != NULL || o->approve.final_generation != NULL;
     if (is_decision) {
         code = read_claim(o, &d);
         code = code == CTL_DONE ? ctl_key_init(&key, o) : code;
@@ -601,6 +659,8 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
         return code == CTL_DONE ? list_approvals(o, nodes) : code;
     }
     ctl_trust_warn(o);
-    code = o->approve.withdraw ? withdraw(&d) : d.claim.is_backup ? accept_backup(&d) : approve(&d);
+    code = o->approve.withdraw                   ? withdraw(&d)
+           : d.claim.subject != APPROVAL_OF_CODE ? accept_on_each(&d)
+                                                 : approve(&d);
     return code == CTL_DONE ? tell(&d) : code;
 }

@@ -6,5 +6,6 @@
 
 struct ctl_approve_options {
     bool withdraw;
-    const char *backup; /* The hash to accept, as typed. */
+    const char *backup;           /* The hash to accept, as typed. */
+    const char *final_generation; /* Likewise. */
 };

@@ -10,6 +10,10 @@ static const struct cli_option options[] = {
     { "backup", "HASH", NULL, 0, cli_parse_text, CTL_FIELD(approve.backup), "0x and 64 hex digits",
       "Instead of approving code, let the backup with this hash be restored. Take HASH from a "
       "record made before the rotation, not from the requester." },
+    { "final-generation", "HASH", NULL, 0, cli_parse_text, CTL_FIELD(approve.final_generation),
+      "0x and 64 hex digits",
+      "Instead of approving code, void the entries that follow this generation in a full "
+      "KMSGenerations. Take HASH from your record of the last real rotation." },
 };
 
 static const struct ctl_option_use approve_options[] = {
@@ -18,6 +22,7 @@ static const struct ctl_option_use approve_options[] = {
     { .name = "text", .help = "Accept only the cluster that this text of a share names." },
     { .name = "withdraw" },
     { .name = "backup", .instead_of_repeating = "run it once for each backup" },
+    { .name = "final-generation" },
     { .name = "yes" },
     { 0 },
 };

@@ -17,6 +17,7 @@
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/restore_summary.h"
 #include "novakmsctl/commands/backup/salvage.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 
@@ -449,7 +450,7 @@ static bool may_retry(struct restoring *r, struct progress *p,
     p->failed_ms = p->failed_ms == 0 ? now_ms : p->failed_ms;
     if (result->code == NOVAKMS_UNAVAILABLE || result->code == NOVAKMS_DEADLINE_EXCEEDED) {
         pause_ms(RETRY_MS);
-        return now_ms - p->failed_ms < TRIES_MS;
+        return now_ms - p->failed_ms < TRIES_MS && !ctl_is_refused_for_halt(result->text);
     }
     if (result->code == NOVAKMS_PERMISSION_DENIED) {
         return !p->is_accepted && try_another_text(r);

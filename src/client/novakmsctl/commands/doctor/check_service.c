@@ -447,6 +447,9 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
     }
     /* The side to keep has a majority, and the newest instance: after a recovery, it has served last. */
     size_t kept_idx = ctl_set_first(&known);
+    for (size_t i = 0; i < s->count; i++) { /* If none has a majority, the generation decides. */
+        kept_idx = known.has[i] && s->at[i].generation > s->at[kept_idx].generation ? i : kept_idx;
+    }
     for (size_t i = 0; i < s->count; i++) {
         kept_idx = able.has[i] ? i : kept_idx;
     }
@@ -460,11 +463,18 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
         r, is_split ? TOPIC_TWO_CLUSTERS : TOPIC_PARTITION, &others,
         "These nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
         s->at[kept_idx].id, is_split ? " Both sides have a majority." : "");
+    const bool has_rotated = s->at[kept_idx].generation != s->at[ctl_set_first(&others)].generation;
     ctl_item_advise(
-        item,
-        "Restart no node. Save their data, and fix the network between the nodes. With approval "
-        "on, old nodes that return after a recovery on another version never join: decide which "
-        "side stays, and give up the other. A selective restore can read the saved files.");
+        item, "%s",
+        has_rotated
+            ? "Restart no node. The two sides use different generations of the master secret, "
+              "which keeps them apart even on a working network. Follow "
+              "docs/operators/runbooks/generations.md."
+            : "Restart no node. Save their data, and fix the network between the nodes. With "
+              "approval "
+              "on, old nodes that return after a recovery on another version never join: decide "
+              "which "
+              "side stays, and give up the other. A selective restore can read the saved files.");
     ctl_advise_give_up(item, s, &others);
     return true;
 }

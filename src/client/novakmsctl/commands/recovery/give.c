@@ -473,6 +473,18 @@ static bool ignore_stranded(struct ctl_nodes *nodes) {
     return has_any;
 }
 
+/* A node normally fetches a generation from the others, but they refuse it if they no longer admit its code. */
+static bool is_missed_in_service(const struct ctl_nodes *nodes, uint32_t generation) {
+    for (size_t i = 0; i < nodes->count && generation != 0; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (ctl_recovery_has_root(node) && ctl_node_status(node)->serving &&
+            ctl_recovery_generations(node)->missing == generation) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
@@ -482,7 +494,8 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
     const struct ctl_node *holder = find_holder(nodes, &share->file->fields);
     struct ctl_node *other = ctl_collector_find_other_branch(nodes, &share->file->lineage);
     if (other == NULL && holder != NULL &&
-        !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
+        !ctl_recovery_is_incomplete(nodes, share->file->fields.generation) &&
+        !is_missed_in_service(nodes, share->file->fields.generation)) {
         return tell_unneeded(o, share, holder);
     }
     if (has_stranded && holder == NULL) {

@@ -154,7 +154,8 @@ static void follow_pending(struct run *run) {
     if (run->followed.number != 0 && !generation_entry_equal(&run->followed, &run->state.entry)) {
         printf(
             "Another rotation was prepared meanwhile, and replaces the one above. Custodians who "
-            "have fetched\nmust fetch again. Do not send an earlier transaction.\n\n");
+            "have fetched\nmust run `novakmsctl custodian sync --wait` again. Do not send an "
+            "earlier transaction.\n\n");
     }
     run->followed = run->state.entry;
 }

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "formats/permission.h"
 #include "formats/rotation_claim.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
@@ -83,7 +84,9 @@ static FILE *explanations(const struct ctl_options *o) {
 static void call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                  const ProtobufCMessage *request, struct ctl_answer *answer) {
     ctl_node_call(nodes, node, method, request, answer);
-    for (unsigned i = 0; i < RETRY_COUNT && answer->code == NOVAKMS_UNAVAILABLE; i++) {
+    for (unsigned i = 0; i < RETRY_COUNT && answer->code == NOVAKMS_UNAVAILABLE &&
+                         !ctl_is_refused_for_halt(answer->text);
+         i++) {
         (void)nanosleep(&(struct timespec){ .tv_nsec = RETRY_MS * 1000000L }, NULL);
         ctl_node_call(nodes, node, method, request, answer);
     }

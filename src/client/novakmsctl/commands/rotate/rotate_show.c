@@ -169,10 +169,38 @@ static void show_pending(FILE *out, const struct ctl_nodes *nodes,
     }
 }
 
+/* A skip lets the nodes serve and rotate, but gives their generation no authority back. */
+static void show_wrong_entries(FILE *out, const struct ctl_rotation *state) {
+    const rotation_view *view = state->view;
+    const Novakms__V1__GetRecoveryResponse *recovery = ctl_node_recovery(state->lead);
+    const bool is_full = view->entry_count == GENERATION_MAX;
+    const bool has_wrong =
+        state->step == CTL_STEP_MISSING ||
+        (view->n_skipped > 0 && view->skipped[view->n_skipped - 1] > state->newest);
+    if (is_full) {
+        (void)fprintf(out, "KMSGenerations is full, so the cluster cannot rotate again.\n");
+    }
+    if (has_wrong && recovery != NULL && recovery->requires_approval) {
+        (void)fprintf(out, "After a wrong entry, even a skipped one, an upgrade needs %s\n",
+                      is_full
+                          ? "the custodians' declaration on each node:\nnovakmsctl approve "
+                            "--final-generation HASH; see docs/operators/runbooks/generations.md."
+                          : "a completed rotation first.");
+    }
+}
+
+static void show_idle(FILE *out, const struct ctl_rotation *state) {
+    show_wrong_entries(out, state);
+    (void)fprintf(out, "Generation %" PRIu32 " is in use, and no rotation is in progress.\n",
+                  state->newest);
+}
+
 static void show_blocked(FILE *out, const struct ctl_nodes *nodes,
                          const struct ctl_rotation *state) {
     if (state->pending != NULL) {
         show_pending(out, nodes, state);
+    } else {
+        show_wrong_entries(out, state);
     }
     (void)fprintf(
         out, "%s: ", state->pending != NULL ? "Do not append it now" : "A rotation cannot start");
@@ -232,8 +260,7 @@ void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
                             const struct ctl_rotation *state) {
     switch (state->step) {
     case CTL_STEP_IDLE:
-        (void)fprintf(out, "Generation %" PRIu32 " is in use, and no rotation is in progress.\n",
-                      state->newest);
+        show_idle(out, state);
         break;
     case CTL_STEP_BLOCKED:
         show_blocked(out, nodes, state);
@@ -251,6 +278,7 @@ void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
         break;
     case CTL_STEP_MISSING:
         show_missing(out, nodes, state);
+        show_wrong_entries(out, state);
         break;
     case CTL_STEP_REAPPEND:
         show_reappend(out, state);
