@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import functools
 import json
 import re
@@ -163,14 +162,17 @@ def upgrade(rig: Rig) -> None:
     rig.net.enroll_version(KMS_APP_ID)
     rig.version += 1
     replace(rig, [*rig.others, rig.used])
+    rig.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, rig.version - 1)
 
 
 def rotate(rig: Rig) -> None:
     def step(options: str = "--yes --identity owner.key") -> Any:
         time.sleep(1)
-        with contextlib.suppress(Failure):
+        try:
             return json.loads(rig.ctl("rotate --json " + options))
-        return {}
+        except Failure as failure:
+            note(str(failure))
+            return {}
 
     def generations() -> list[int]:
         return [node["generation"] for node in step("--status").get("nodes", ())]
