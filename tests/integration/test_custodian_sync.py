@@ -114,7 +114,7 @@ def test_code_does_not_confirm_its_own_approval(world: World, users: list[User])
     assert code not in user.anchor()
 
 
-def test_an_interrupted_sync_is_repeated_while_an_old_node_serves(world: World, users: list[User]) -> None:
+def test_an_interrupted_sync_is_repeated_beside_an_old_node(world: World, users: list[User]) -> None:
     first, code = users[0], world.measurement(2)
     first.approve(code)
     with waiting(first) as output:

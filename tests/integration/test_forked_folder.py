@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Folders that release 0.4.0 wrote, in which generations 1 and 2 are both children of generation 0. The
-routine commands stop at that fork, and the named files recover both branches. The tests are one story."""
+routine commands stop at that fork, and the named files recover both branches.
+The tests are one story."""
 import json
 import pathlib
 import re
@@ -28,7 +29,8 @@ def field(generation: int, name: str) -> str:
 
 
 def append(cluster: Cluster, generation: int) -> None:
-    words = field(generation, "generation-keccak256"), *field(generation, f"parent-of-{generation}").split()
+    words = [field(generation, "generation-keccak256"),
+             *field(generation, f"parent-of-{generation}").split()]
     cluster.net.append_generation(generation, *("0x" + word for word in words))
 
 

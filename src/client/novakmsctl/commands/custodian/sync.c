@@ -315,7 +315,7 @@ static void print_tasks(const struct sync *s) {
     if (s->is_copy_outdated) {
         printf("Update your second copy of this folder.\n");
     }
-    if (awaited(s) != NULL) {
+    if (awaited(s) != NULL && !s->lapses) {
         printf("Run this command again after %s%s.\n", awaited(s),
                s->awaits_code ? ", and before the last old node stops" : "");
     }

@@ -184,11 +184,11 @@ static bool ask_servers(struct ctl_folder *folder, size_t idx, const char *const
 }
 
 static bool is_superseded(const struct ctl_folder *folder, size_t idx) {
-    const struct custody_share *share = &folder->described[idx];
+    const struct custody_share *ancestor = &folder->described[idx];
     for (size_t i = 0; i < folder->count; i++) {
-        const struct custody_share *other = &folder->described[i];
-        if (other->is_on_chain && other->generation > share->generation &&
-            custody_descends(other, share)) {
+        const struct custody_share *share = &folder->described[i];
+        if (share->is_on_chain && share->generation > ancestor->generation &&
+            custody_descends(share, ancestor)) {
             return true;
         }
     }
