@@ -544,6 +544,7 @@ static void begin(struct link *link) {
     g->h2 = (struct h2){ .ops = &stream_ops,
                          .conn = s->conn,
                          .body_bytes_max = s->worker->server->cfg.frame_bytes_max,
+                         .is_invited = link->is_invited,
                          .guard = { .is_unmetered = is_local } };
     struct rc rc = h2_init(&g->h2, s->has_wallet || is_local ? RPC_CALLS_IN_FLIGHT_MAX
                                                              : STREAM_COUNT_UNAUTHENTICATED);

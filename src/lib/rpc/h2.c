@@ -24,6 +24,15 @@
 #define BATCH_BYTES ((size_t)256)
 /* About what a few calls take. */
 #define SLICE_US 30u
+/* Marks an invitation. HTTP/2 clients ignore unknown settings (RFC 9113, 6.5.2). */
+#define INVITATION_SETTING 0xf04b
+/* The SDKs recognize an invitation by its size too. */
+#define SETTING_COUNT 5
+#define SETTINGS_BYTES 30
+
+struct settings {
+    nghttp2_settings_entry at[SETTING_COUNT];
+};
 
 static uint64_t now_of(const struct h2 *h2) {
     return net_io_now_ms(h2->conn->io);
@@ -520,13 +529,28 @@ static RC new_session(struct h2 *h2, nghttp2_session_callbacks *callbacks) {
     return OK;
 }
 
-RC h2_init(struct h2 *h2, uint32_t stream_count_max) {
-    const nghttp2_settings_entry settings[] = {
+/* Only an invitation has the first entry. */
+static struct settings settings_of(uint32_t stream_count_max) {
+    return (struct settings){ {
+        { INVITATION_SETTING, 1 },
         { NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, stream_count_max },
         { NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_WINDOW_BYTES },
         { NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, H2_FIELDS_BYTES_MAX },
         { NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1 },
-    };
+    } };
+}
+
+void h2_invite(struct net_conn *conn, uint32_t stream_count_max) {
+    const struct settings settings = settings_of(stream_count_max);
+    uint8_t frame[H2_HEAD_BYTES + SETTINGS_BYTES] = { 0, 0, SETTINGS_BYTES, NGHTTP2_SETTINGS };
+    const ssize_t len = nghttp2_pack_settings_payload(frame + H2_HEAD_BYTES, SETTINGS_BYTES,
+                                                      settings.at, SETTING_COUNT);
+    ASSERT(len == SETTINGS_BYTES);
+    net_conn_write(conn, (struct span){ frame, sizeof(frame) });
+}
+
+RC h2_init(struct h2 *h2, uint32_t stream_count_max) {
+    const struct settings settings = settings_of(stream_count_max);
     nghttp2_session_callbacks *callbacks = NULL;
     ENSURE(nghttp2_session_callbacks_new(&callbacks) == 0, NOMEM);
     struct rc rc = new_session(h2, callbacks);
@@ -534,8 +558,12 @@ RC h2_init(struct h2 *h2, uint32_t stream_count_max) {
     TRY(rc);
     h2->conn->limits.input_bytes_max =
         H2_HEAD_BYTES + H2_PAYLOAD_BYTES_MAX + 2 * NET_PLAIN_IN_BYTES;
-    check(h2, nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings,
-                                      sizeof(settings) / sizeof(settings[0])));
+    check(h2, nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings.at + 1,
+                                      SETTING_COUNT - 1));
+    if (h2->is_invited) { /* The peer has this frame already, and acknowledges it only once. */
+        const uint8_t *dropped = NULL;
+        ENSURE(nghttp2_session_mem_send(h2->session, &dropped) > 0, NOMEM);
+    }
     check(h2, nghttp2_session_set_local_window_size(h2->session, NGHTTP2_FLAG_NONE, 0,
                                                     CONN_WINDOW_BYTES));
     send_frames(h2);

@@ -67,6 +67,7 @@ struct h2 {
     const struct h2_ops *ops;
     struct net_conn *conn;
     size_t body_bytes_max; /* Limit for bodies received concurrently. One is always allowed. */
+    bool is_invited;       /* h2_invite has sent the SETTINGS. */
     struct h2_guard guard;
     nghttp2_session *session;
     struct h2_stream *streams; /* Oldest first. */
@@ -82,6 +83,8 @@ struct h2 {
     const char *fault;      /* The peer's violation that closed the connection, or NULL. */
 };
 
+/* Sends h2_init's SETTINGS ahead of it, marked so that a client of frames can skip them. */
+void h2_invite(struct net_conn *conn, uint32_t stream_count_max);
 /* Sends our SETTINGS. Errors: NOMEM. Call h2_close even after an error. */
 RC h2_init(struct h2 *h2, uint32_t stream_count_max);
 /* Gives the peer the limits of an authorized client. */

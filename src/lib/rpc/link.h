@@ -45,6 +45,7 @@ struct link {
     const struct protocol *protocol;
     enum link_origin origin;
     bool is_surplus;        /* Adopted beyond the connection limit; only refused and closed. */
+    bool is_invited;        /* It was silent, and has HTTP/2's SETTINGS: detect.c. */
     struct placed placed;   /* Remains valid after the worker is gone. */
     struct mailbox *home;   /* The pool's mailbox. */
     struct mail mail;       /* Sends the link to the worker. */
