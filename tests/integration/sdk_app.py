@@ -17,9 +17,12 @@ import json
 from pathlib import Path
 from typing import Any
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, ROOT, UNIMPLEMENTED
 from sdk_drivers import Driver
-from sdk_keys import APP_ID, TYPES, Caller, address_of, decoded, private_key
+from sdk_keys import APP_ID, TYPES, Caller, address_of, base58, decoded, private_key
 from sdk_schnorr import expected_mac
 from sdk_scripts import encoded
 from wallets import keccak256
@@ -80,8 +83,10 @@ def check_versions_and_types(call: Caller) -> None:
     assert call("Wallet", {"name": "users", "id": 42, "version": 4})["code"] == NOT_FOUND
     assert call("CurrentSigner", {"name": "treasury"}) == {"version": 2}
     assert call("CurrentSigner", {"name": "users"})["code"] == INVALID_ARGUMENT
-    for name in "logins", "posts":
-        assert call("Wallet", {"name": name, "id": 42}) == {"name": name + "#42", "address": ""}
+    posts = Ed25519PrivateKey.from_private_bytes(private_key(APP_ID, "posts#42", TYPES["ed25519"], 1))
+    solana = base58(posts.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw))
+    for name, address in ("logins", ""), ("posts", solana):
+        assert call("Wallet", {"name": name, "id": 42}) == {"name": name + "#42", "address": address}
         assert len(decoded(call("SignerSign", {"data": b"message"})["signature"])) == 64
     assert call("Wallet", {"name": "sdk/notes", "id": 42})["code"] == FAILED_PRECONDITION
 

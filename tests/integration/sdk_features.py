@@ -7,6 +7,8 @@ arguments are beside "method":
     Increments (key, count)     runs that many Increments at once: {"values", "calls"}
     Jwks (name)                 {"jwks", "kid"}; the kid is that of a signer of the newest version
 """
+import base64
+import hashlib
 import json
 import time
 from typing import Any
@@ -80,6 +82,10 @@ def a_key_set_has_the_enabled_versions(sdk: Driver, _: Node, kms: harness.Conn, 
         sdk.call("DisableKey", {"name": name, "version": 1})
         keys = [{**jwk(name, n), "kid": str(n), "alg": algorithm, "use": "sig"} for n in (2, 3)]
         assert sdk.call("Jwks", name=name) == {"jwks": {"keys": keys}, "kid": "3"}
+        for key, version in zip(keys, (2, 3)):  # RFC 7638.
+            text = json.dumps(jwk(name, version), sort_keys=True, separators=(",", ":")).encode()
+            key["kid"] = base64.urlsafe_b64encode(hashlib.sha256(text).digest()).decode().rstrip("=")
+        assert sdk.call("Thumbprints", name=name) == {"jwks": {"keys": keys}, "kid": keys[1]["kid"]}
     assert sdk.call("Jwks", name=prefix)["code"] == NOT_FOUND
     sdk.call("CreateKey", {"name": prefix, "type": "KEY_TYPE_AGE"})
     assert sdk.call("Jwks", name=prefix)["code"] == FAILED_PRECONDITION

@@ -23,6 +23,9 @@ def frame(kind: int, fields: str, payload: bytes = b"") -> bytes:
     return struct.pack(">IH", 2 + len(header) + len(payload), len(header)) + header + payload
 
 
+# The agent's SETTINGS for a silent client. test_agent.py compares them with the real agent's.
+INVITATION = bytes.fromhex("00001e040000000000f04b").ljust(39, b"\0")
+OPENING = frame(PING, "09" + b"novakms1".hex())
 OK = frame(RESPONSE, "0801")
 # What the agent sends after call 1, before it closes the connection.
 CASES = [("a response", OK, "success"),
@@ -51,13 +54,16 @@ def verdict(result: Any) -> tuple[int, str]:
 class MockAgent:
     def __init__(self, sdk: Driver, listener: socket.socket) -> None:
         self.sdk, self.listener = sdk, listener
+        self.greeting = b""
 
     def accept(self, method: str) -> socket.socket:
         """Returns the next connection when its call has arrived."""
         connection = self.listener.accept()[0]
         connection.settimeout(DEADLINE_S)
         ping = connection.recv(4096)
-        assert ping[6] >> 3 == PING
+        assert ping == OPENING
+        for byte in self.greeting:
+            connection.sendall(bytes([byte]))
         connection.sendall(frame(PING, ping[8:].hex() + "1001"))
         assert method.encode() in connection.recv(4096)
         return connection
@@ -102,6 +108,7 @@ def run(sdk: Driver, path: Path, multiplexes: bool) -> None:
         listener.settimeout(DEADLINE_S)
         agent = MockAgent(sdk, listener)
         check_cases(agent, repeats=multiplexes)
+        agent.greeting = INVITATION  # From here on, every ping is late.
 
         sdk.begin("Put")
         with listener.accept()[0] as connection:

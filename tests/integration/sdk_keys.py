@@ -58,6 +58,12 @@ def address_of(key: bytes) -> str:
     return "0x" + str(Wallet(key.hex()).address.hex())
 
 
+def base58(data: bytes) -> str:
+    digits, number = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz", int(data.hex(), 16)
+    text = "".join(digits[number // 58 ** place % 58] for place in reversed(range(44))).lstrip("1")
+    return "1" * (len(data) - len(data.lstrip(b"\0"))) + text
+
+
 def statement_signer() -> str:
     return address_of(private_key(0, "statement-signer", 0, 1))
 
@@ -338,8 +344,11 @@ def check_statements(sdk: Driver) -> None:
     vectors = [vector for vector in VECTORS["keys"] if "statement" in vector]
     assert len(vectors) == 7
     for vector in vectors:
-        forged = {**vector["statement"], "pem": "forged", "jwk": {"x": 1.5}, "address": "0x" + "11" * 20}
+        forged: Any = {**vector["statement"], "pem": "forged", "jwk": {"x": 1.5},
+                       "address": "0x" + "11" * 20}
         result = verify(forged, appId=str(vector["app_id"]), name=vector["name"])
+        if forged["type"] == "ed25519":
+            vector = {**vector, "address": base58(bytes.fromhex(forged["public_key"][2:]))}
         forms = "pem", "jwk", "address"
         assert [result["response"].get(form, "") for form in forms] == [vector[form] for form in forms]
         assert json.loads(result["statement"]) == {**vector["statement"],

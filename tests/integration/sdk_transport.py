@@ -96,7 +96,9 @@ def run(sdk: Driver, mock: MockAgent) -> list[str]:
             if ((result.get("code", 0), flags) not in allowed
                     or case.get("says", "") not in result.get("message", "")):
                 wrong.append(where + "%s %s %s" % (result.get("code", 0), flags, result.get("message")))
-            if "not executed" not in case["outcomes"] and mock.request_count != 1:
+            may_repeat = kind == "read" and "unknown" in case["outcomes"]
+            counts = range(1, 5) if may_repeat else [1]
+            if "not executed" not in case["outcomes"] and mock.request_count not in counts:
                 wrong.append(where + "the request arrived %d times" % mock.request_count)
             mock.case = RECOVERY
             if "response" not in (result := sdk.call("Get")):

@@ -24,6 +24,7 @@ import pytest
 import chain
 import h2_client as h2
 import harness
+import sdk_frames
 from agent_process import Agent, FrameConn, fails, method, platform, platform_request
 from harness import DEADLINE_S, Node, eventually
 from test_proxy import Proxy
@@ -139,6 +140,29 @@ def frames(agent: Agent) -> "contextlib.closing[h2.Client]":
 def test_a_silent_client_gets_settings(agent: Agent) -> None:
     with agent.connect() as sock:
         assert sock.recv(9)[3] == h2.SETTINGS
+
+
+def invited(agent: Agent) -> socket.socket:
+    """A connection that has been silent until the agent's SETTINGS, which are still unread."""
+    sock: socket.socket = agent.connect()
+    assert sock.recv(11, socket.MSG_PEEK) == sdk_frames.INVITATION[:11]
+    return sock
+
+
+def test_a_late_client_still_chooses_its_protocol(agent: Agent) -> None:
+    with invited(agent) as sock, sock.makefile("rb") as file:
+        for byte in sdk_frames.OPENING:
+            sock.sendall(bytes([byte]))
+        file.read(len(sdk_frames.INVITATION))
+        ack = sdk_frames.frame(sdk_frames.PING, sdk_frames.OPENING[8:].hex() + "1001")
+        assert file.read(len(ack)) == ack
+    with contextlib.closing(h2.Client(invited(agent))) as client:
+        for _ in range(2):  # The second call follows the acknowledgement of the SETTINGS.
+            assert client.call(h2.KMS + "WhoAmI").status == (0, "")
+    # An older client concludes from SETTINGS that its request was not executed.
+    with invited(agent) as sock, sock.makefile("rb") as file:
+        sock.sendall(harness.Conn.frame(harness.Conn.request_header(1, h2.KMS[1:] + "WhoAmI")))
+        assert b"this is not HTTP/2" in file.read()
 
 
 def test_the_socket_serves_frames_too(agent: Agent) -> None:

@@ -9,6 +9,7 @@ import json
 import operator
 import os
 import re
+import shutil
 import signal
 import socket
 import sys
@@ -34,6 +35,7 @@ import sdk_schnorr
 import sdk_scripts
 import sdk_services
 import sdk_transport
+import sdk_verifiers
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
 from pause import paused
@@ -107,9 +109,19 @@ def test_all_show_the_wallet(callers: Any, app: harness.Wallet) -> None:
 @pytest.mark.parametrize("script", [
     'PYTHONPATH=site "$VENV/bin/python" "$ROOT/tests/sdk/python/native.py"',
     "node native.mjs",
-    'cd "$ROOT/tests/sdk/go" && go test -count=1 -vet=off ./native'], ids=["python", "typescript", "go"])
+    'cd "$ROOT/tests/sdk/go" && CGO_ENABLED=1 go test -race -count=1 -vet=off ./native'],
+    ids=["python", "typescript", "go"])
 def test_language_specific_behavior(shop: Workshop, agent_socket: Path, script: str) -> None:
     shell(script, shop.dir, NOVAKMS_SOCKET=agent_socket)
+
+
+def test_go_under_synctest(agent_socket: Path) -> None:
+    """With the Go on the caller's path. The other tests use Debian's, which may be too old."""
+    go = shutil.which("go") or "go"
+    if "go1.25" not in shell('"$GO" list -f {{context.ReleaseTags}} unsafe', ROOT, GO=go):
+        pytest.skip("testing/synctest needs Go 1.25")
+    shell('"$GO" test -count=2 -vet=off ./bubbles', ROOT / "tests/sdk/go", GO=go,
+          NOVAKMS_SOCKET=agent_socket)
 
 
 @pytest.mark.parametrize("how", ["concurrency.py", "-m gevent.monkey concurrency.py Threads"],
@@ -119,7 +131,7 @@ def test_pythons_concurrency(shop: Workshop, agent_socket: Path, how: str) -> No
           PYTHONPATH=f"{shop.dir}/site:{ROOT}/.cache/sdk/runtimes")
 
 
-@pytest.mark.parametrize("topic", ["concurrency", "frames", "codec"])
+@pytest.mark.parametrize("topic", ["concurrency", "frames", "codec", "runtime"])
 def test_typescripts_own_tests(shop: Workshop, agent_socket: Path, topic: str) -> None:
     shell(f"node {topic}.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket)
 
@@ -373,9 +385,11 @@ def test_a_named_keys_transactions_are_mined(callers: Any, node: Node, chain: ch
 
 
 @pytest.mark.parametrize("name", ["python", "typescript", "go"])
-def test_statements_are_verified_offline(shop: Workshop, path: Path, name: str) -> None:
+def test_statements_are_verified_offline(shop: Workshop, path: Path, name: str, capfd: Any) -> None:
     with shop.start(name, NOVAKMS_SOCKET=path) as sdk:
         sdk_keys.check_statements(sdk)
+        sdk_verifiers.check(sdk)
+    assert capfd.readouterr().err.count("no user id yields") == 1
 
 
 def test_named_keys_after_failures(sdk: Driver, scripted: Driver) -> None:
@@ -407,6 +421,36 @@ def test_connect_and_wallets(callers: Any, agent_socket: Path, app_socket: Path,
 def test_btcd_accepts_a_wallets_taproot_spends(callers: Any, app_socket: Path, name: str) -> None:
     callers[name]("Connect", {"socket": str(app_socket)})
     sdk_schnorr.check_taproot_spends(callers[name], callers["go"])
+
+
+def test_known_wallets_follow_the_file_and_disables(callers: Any, make_node: Any, path: Path) -> None:
+    def wallets(name: str, **more: Any) -> list[Any]:
+        found = [callers[name]("Wallet", {"name": "users", "id": n, **more}) for n in (1, 2) * 3]
+        return [wallet.get("code") or wallet["address"].lower() for wallet in found]
+
+    def addresses(version: int) -> list[str]:
+        return [sdk_keys.address_of(sdk_app.wallet_key(f"users#{n}", version)) for n in (1, 2)] * 3
+
+    node = make_node()
+    for current in 2, 3:
+        file = sdk_app.write_file(path.parent, sdk_app.FILE.replace("current=2", f"current={current}"))
+        with agent(node, path, "--app", file):
+            for name in SDKS:
+                if current == 2:
+                    callers[name]("Connect", {"socket": str(path)})
+                assert wallets(name) == addresses(current)
+                assert wallets(name, version=current - 1) == addresses(current - 1)
+            ctl(node, "key", "disable", "users", "--version", str(current - 1))
+            for name in SDKS:
+                refused = harness.FAILED_PRECONDITION
+                assert callers[name]("SignerSign", {"data": bytes(32)})["code"] == refused
+                eventually("refusals", lambda: wallets(name, version=current - 1) == [refused] * 6)
+
+
+def test_pythons_known_wallets(shop: Workshop, make_node: Any, path: Path) -> None:
+    with agent(make_node(), path, "--app", sdk_app.write_file(path.parent)):
+        shell('PYTHONPATH=site "$VENV/bin/python" "$ROOT/tests/sdk/python/known_wallets.py"', shop.dir,
+              NOVAKMS_SOCKET=path)
 
 
 def test_connect_uses_the_files_settings(callers: Any, scripted: Driver, path: Path) -> None:
@@ -594,6 +638,19 @@ def test_the_examples_of_taproot_and_macs(shop: Workshop, make_node: Any, tmp_pa
 console.log(address.slice(0, 4), psbt.data.inputs[0].tapKeySig.length, verifyEvent(event));"""
     assert run("js", js, TXID="11" * 32) == "bc1p 64 true\n"
     assert run("python", python + 'kms.verify_mac("receipts", "order 7 is paid", mac)') == "forged\n"
+
+
+def test_the_solana_recipe(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
+    """LiteSVM is Solana's runtime. It checks the signature, and executes the transfer."""
+    page = "docs/developers/named-keys.md#solana"
+    (declare,), (python,) = blocks(page, "sh"), blocks(page, "python")
+    shell("novakmsctl app init --new\n" + declare, tmp_path)
+    assert run_with_file(shop, make_node(), tmp_path, "python", python + """
+from solders.litesvm import LiteSVM
+svm, to = LiteSVM(), Pubkey.new_unique()
+svm.airdrop(Pubkey(kms.wallet("solana", 42).public_key.raw), 10 ** 9)
+svm.send_transaction(pay(42, to, 5_000_000, svm.latest_blockhash()))
+print(svm.get_balance(to))""") == "5000000\n"
 
 
 def recipe(*markers: str) -> str:

@@ -26,7 +26,7 @@ const (
 	callsMax = 255
 	// The connections on which one call is tried. The limit ends a call that crashes every agent.
 	attemptsMax = 4
-	// A current agent also chooses gRPC if a ping arrives late, so the channel pings again, ever more rarely.
+	// Agents of 0.3.0 and 0.4.0 choose gRPC if a ping arrives late, so the channel pings again, ever more rarely.
 	recheckMin = time.Second
 	recheckMax = 10 * time.Minute
 )
@@ -35,7 +35,7 @@ const (
 // release 0.2.0 or earlier. It connects on the first call, and converts every failure to *Error.
 type channel struct {
 	socket     *agentSocket
-	slots      chan struct{} // Has an element for each call in flight.
+	slots      chan *call    // The calls that are not in flight.
 	connecting chan struct{} // A mutex that a context can stop waiting for.
 	closed     chan struct{}
 
@@ -54,7 +54,7 @@ type route struct {
 }
 
 func newChannel(socket *agentSocket) *channel {
-	return &channel{socket: socket, slots: make(chan struct{}, callsMax), connecting: make(chan struct{}, 1),
+	return &channel{socket: socket, slots: newSlots(), connecting: make(chan struct{}, 1),
 		closed: make(chan struct{})}
 }
 
@@ -86,15 +86,20 @@ func (c *channel) Invoke(ctx context.Context, method string, request, response a
 	if err := checkName(request, c.socket.refusesSelectors); err != nil {
 		return err
 	}
-	call := newCall(ctx, method, request.(proto.Message), response.(proto.Message))
-	defer call.recycle()
-	if size := proto.Size(call.request); size > messageBytesMax-len(method)-requestOverheadMax {
+	if size := proto.Size(request.(proto.Message)); size > messageBytesMax-len(method)-requestOverheadMax {
 		return errorf(codes.ResourceExhausted, "the request has %d bytes; at most 4 MiB are allowed", size)
 	}
-	if err := c.takeSlot(call); err != nil {
+	deadline, hasDeadline := ctx.Deadline()
+	if !hasDeadline {
+		deadline = time.Now().Add(defaultTimeout)
+	}
+	call, err := c.takeSlot(ctx, deadline)
+	if err != nil {
 		return err
 	}
-	defer func() { <-c.slots }()
+	defer c.returnSlot(call)
+	call.ctx, call.deadline, call.hasOwnDeadline = ctx, deadline, !hasDeadline
+	call.method, call.request, call.response = method, request.(proto.Message), response.(proto.Message)
 
 	hasRun := false // An attempt with an unknown outcome has reached the agent.
 	for attempt := 1; ; attempt++ {
@@ -136,20 +141,25 @@ func interruption(cause error) *Error {
 		Message: "the connection to novakms-agent failed during the call (" + cause.Error() + ")"}
 }
 
-func (c *channel) takeSlot(call *call) error {
+func (c *channel) takeSlot(ctx context.Context, deadline time.Time) (*call, error) {
 	select {
-	case c.slots <- struct{}{}:
-		return nil
+	case slot := <-c.slots:
+		return slot, nil
 	default:
 	}
-	ctx, cancel := context.WithDeadline(call.ctx, call.deadline)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	select {
-	case c.slots <- struct{}{}: // After Close, all calls give up their slots.
-		return nil
+	case slot := <-c.slots: // After Close, all calls give up their slots.
+		return slot, nil
 	case <-ctx.Done():
-		return c.socket.notAccepted(ctx)
+		return nil, c.socket.notAccepted(ctx)
 	}
+}
+
+func (c *channel) returnSlot(slot *call) {
+	*slot = call{done: slot.done}
+	c.slots <- slot
 }
 
 // attempt returns nil, an *Error that is final, or why the call was interrupted.

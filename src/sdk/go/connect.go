@@ -3,6 +3,7 @@
 package novakms
 
 import (
+	"bytes"
 	"context"
 
 	"google.golang.org/grpc/codes"
@@ -71,7 +72,19 @@ func (c *ConnectedClient) Wallet(ctx context.Context, name string, user any, opt
 	if err != nil {
 		return nil, err
 	}
-	return c.Signer(ctx, key, options)
+	o := orZero(options)
+	cache, id := c.channel.wallets(), walletID{key, o.Version}
+	if known := cache.find(id); known != nil && ctx.Err() == nil &&
+		(o.ExpectedPublicKey == nil || bytes.Equal(o.ExpectedPublicKey, known.Raw)) {
+		return &Wallet{c.Client, *known, key}, nil
+	}
+	wallet, err := c.Signer(ctx, key, options)
+	if err != nil {
+		cache.doubt(id)
+		return nil, err
+	}
+	cache.add(id, wallet.key)
+	return wallet, nil
 }
 
 // Signer pins a version of a signing key that is not per-user, and its public key.

@@ -49,37 +49,27 @@ type call struct {
 	end     uint64 // The offset in the connection's output at which its frame ends.
 	wasSent bool   // After an interruption: the agent may have executed the call.
 	done    chan error
-	timer   *time.Timer // Stopped, or nil.
+	timeout time.Duration // What was left when it was queued. The writer may have another clock, in a test.
 }
 
-var spareCalls = sync.Pool{New: func() any { return &call{done: make(chan error, 1)} }}
-
-func newCall(ctx context.Context, method string, request, response proto.Message) *call {
-	c := spareCalls.Get().(*call)
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		deadline = time.Now().Add(defaultTimeout)
+// newSlots returns the calls of one channel. They are made with the client and hold no timer, because a Go
+// channel or timer that is made inside a testing/synctest bubble cannot be used outside it.
+func newSlots() chan *call {
+	slots, calls := make(chan *call, callsMax), make([]call, callsMax)
+	for i := range calls {
+		calls[i].done = make(chan error, 1)
+		slots <- &calls[i]
 	}
-	c.ctx, c.deadline, c.hasOwnDeadline = ctx, deadline, !ok
-	c.method, c.request, c.response = method, request, response
-	return c
-}
-
-func (c *call) recycle() {
-	*c = call{done: c.done, timer: c.timer}
-	spareCalls.Put(c)
+	return slots
 }
 
 // await returns the call's result, or false and the reason to stop waiting.
 func (c *call) await() (isDone bool, err error) {
 	var expiry <-chan time.Time
 	if c.hasOwnDeadline {
-		if c.timer == nil {
-			c.timer = time.NewTimer(time.Until(c.deadline))
-		} else {
-			c.timer.Reset(time.Until(c.deadline))
-		}
-		expiry = c.timer.C
+		timer := time.NewTimer(time.Until(c.deadline))
+		defer timer.Stop()
+		expiry = timer.C
 	}
 	select {
 	case err = <-c.done:
@@ -89,18 +79,16 @@ func (c *call) await() (isDone bool, err error) {
 	case <-expiry:
 		err = context.DeadlineExceeded
 	}
-	if c.hasOwnDeadline && !c.timer.Stop() {
-		c.timer = nil // Its channel may still get a value.
-	}
 	return isDone, err
 }
 
 // frameConn is a connection on which the agent has acknowledged a ping. It is safe for concurrent use.
 type frameConn struct {
 	conn      *net.UnixConn
-	isLeaving atomic.Bool   // It takes no new calls, and closes after the last. Set under mutex.
-	waking    atomic.Int32  // Callers that have a result and have not run yet.
-	written   atomic.Uint64 // The bytes that the socket has taken.
+	isLeaving atomic.Bool                 // It takes no new calls, and closes after the last. Set under mutex.
+	waking    atomic.Int32                // Callers that have a result and have not run yet.
+	written   atomic.Uint64               // The bytes that the socket has taken.
+	wallets   atomic.Pointer[walletCache] // Those that it has returned. The next agent may have another file.
 
 	mutex        sync.Mutex
 	queue        []*call          // Not encoded yet, so a waiting request takes no memory here.
@@ -138,6 +126,7 @@ type frameWriter struct {
 
 func newFrameConn(conn *net.UnixConn, raw syscall.RawConn) *frameConn {
 	c := &frameConn{conn: conn, pending: map[uint64]*call{}}
+	c.wallets.Store(&walletCache{})
 	buffer := make([]byte, 0, bufferBytes)
 	c.reader = frameReader{raw: raw, step: c.readStep, buffer: buffer, input: buffer}
 	c.writer = frameWriter{raw: raw, step: c.writeStep}
@@ -146,6 +135,9 @@ func newFrameConn(conn *net.UnixConn, raw syscall.RawConn) *frameConn {
 
 // exchange sends a call and waits for its result: nil, the agent's *Error, or the cause of an interruption.
 func (c *frameConn) exchange(call *call) error {
+	if call.timeout = time.Until(call.deadline); call.timeout <= 0 {
+		return context.DeadlineExceeded
+	}
 	c.mutex.Lock()
 	if c.isLeaving.Load() {
 		defer c.mutex.Unlock()
@@ -194,6 +186,7 @@ func (c *frameConn) finish(call *call, result error) {
 func (c *frameConn) withdraw(call *call) bool {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
+	defer c.dismissIdleReader()
 	for i, queued := range c.queue {
 		if queued == call {
 			c.queue = append(c.queue[:i], c.queue[i+1:]...)
@@ -269,15 +262,10 @@ func (c *frameConn) encodeBatch() {
 	for _, id := range c.cancels {
 		batch = appendCancel(batch, id)
 	}
-	for now := time.Now(); taken < len(c.queue) && len(batch) < bufferBytes; taken++ {
+	for ; taken < len(c.queue) && len(batch) < bufferBytes; taken++ {
 		call := c.queue[taken]
-		timeout := call.deadline.Sub(now)
-		if timeout <= 0 {
-			c.finish(call, context.DeadlineExceeded)
-			continue
-		}
 		var err error
-		if batch, err = appendRequest(batch, c.lastID+1, call, timeout); err != nil {
+		if batch, err = appendRequest(batch, c.lastID+1, call, call.timeout); err != nil {
 			c.finish(call, errorf(codes.InvalidArgument, "the request cannot be encoded: %v", err))
 			continue
 		}
@@ -332,11 +320,21 @@ func (c *frameConn) readTurn(call *call) {
 func (c *frameConn) readAll() {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	c.setReadDeadline(time.Time{})
 	for c.awaitsInput() {
+		if !c.readDeadline.IsZero() {
+			c.setReadDeadline(time.Time{})
+		}
 		c.readBatch()
 	}
 	c.hasReader = false
+}
+
+// dismissIdleReader interrupts a read for which no call waits. Its goroutine would keep a forgotten client from
+// being collected, and a synctest bubble from finishing.
+func (c *frameConn) dismissIdleReader() {
+	if c.hasReader && !c.awaitsInput() {
+		c.setReadDeadline(time.Unix(1, 0))
+	}
 }
 
 func (c *frameConn) awaitsInput() bool { return len(c.pending)+len(c.queue) > 0 }

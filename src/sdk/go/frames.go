@@ -24,12 +24,18 @@ const (
 	requestOverheadMax = 24 // What a request's frame has besides its message and the method's name.
 	agentTimeoutMax    = 5 * time.Minute
 
+	openingToken = "novakms1" // A ping with it selects frames however late it arrives.
+	// The agent sends a silent client these SETTINGS, which decide nothing.
+	invitationStart = "\x00\x00\x1e\x04\x00\x00\x00\x00\x00\xf0\x4b"
+	invitationBytes = 39
+
 	// The tags of frame.proto.
 	requestTag  = 1<<3 | byte(protowire.BytesType)
 	responseTag = 2<<3 | byte(protowire.BytesType)
 	cancelTag   = 3<<3 | byte(protowire.BytesType)
 	pingTag     = 4<<3 | byte(protowire.BytesType)
 	callIDTag   = 1<<3 | byte(protowire.VarintType)
+	tokenTag    = 1<<3 | byte(protowire.Fixed64Type)
 	methodTag   = 2<<3 | byte(protowire.BytesType)
 	timeoutTag  = 3<<3 | byte(protowire.VarintType)
 )
@@ -48,7 +54,7 @@ func endFrame(frame []byte, payloadAt int) {
 }
 
 func pingFrame() []byte {
-	frame := beginFrame(nil, pingTag)
+	frame := append(append(beginFrame(nil, pingTag), tokenTag), openingToken...)
 	endFrame(frame, len(frame))
 	return frame
 }
@@ -100,11 +106,21 @@ func successID(header []byte) uint64 {
 	return 0
 }
 
-// readHeader reads exactly one frame. It returns nil if the input ends or is not a frame, as HTTP/2 is not.
+// readHeader reads exactly one frame, after any invitation. It returns nil if the input ends or is not a frame,
+// as HTTP/2 is not.
 func readHeader(input io.Reader) *pb.FrameHeader {
 	frame := make([]byte, prefixBytes+headerBytesMax)
 	if _, err := io.ReadFull(input, frame[:prefixBytes]); err != nil {
 		return nil
+	}
+	if string(frame[:prefixBytes]) == invitationStart[:prefixBytes] {
+		_, err := io.ReadFull(input, frame[prefixBytes:invitationBytes])
+		if err != nil || string(frame[:len(invitationStart)]) != invitationStart {
+			return nil
+		}
+		if _, err := io.ReadFull(input, frame[:prefixBytes]); err != nil {
+			return nil
+		}
 	}
 	size, err := frameSize(frame)
 	if err != nil || size > len(frame) {

@@ -6,6 +6,7 @@ package novakms
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc"
@@ -61,7 +62,7 @@ func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientC
 	}
 }
 
-// callGRPC returns nil or an *Error. ctx has the call's deadline.
+// callGRPC returns nil, an *Error, or why the connection was lost. ctx has the call's deadline.
 func (s *agentSocket) callGRPC(ctx context.Context, channel *grpc.ClientConn, call *call) error {
 	if err := s.awaitConnection(ctx, channel); err != nil {
 		return err
@@ -83,7 +84,11 @@ func (s *agentSocket) callGRPC(ctx context.Context, channel *grpc.ClientConn, ca
 	}
 	local := status.Convert(err)
 	isCancelled := ctx.Err() != nil || channel.GetState() == connectivity.Shutdown
-	return transportError(local, isCancelled, isWrite(call.method) && agent.Addr != nil && !refusals[local.Message()])
+	call.wasSent = agent.Addr != nil && !refusals[local.Message()]
+	if local.Code() == codes.Unavailable && !isCancelled {
+		return errors.New(local.Message())
+	}
+	return transportError(local, isCancelled, isWrite(call.method) && call.wasSent)
 }
 
 // agentStatus returns the status of err if the agent sent it. gRPC makes up statuses with the same codes,

@@ -4,6 +4,8 @@ package novakms
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"strconv"
 
@@ -20,6 +22,38 @@ func (k PublicKey) KID() string { return strconv.FormatUint(uint64(k.Version), 1
 
 // KID returns the key id of the pinned version.
 func (s *Signer) KID() string { return s.key.KID() }
+
+// Thumbprint returns the key's SHA-256 thumbprint (RFC 7638), or an empty string if its JWK is malformed.
+func (k PublicKey) Thumbprint() string {
+	var jwk map[string]string
+	if json.Unmarshal(k.JWK, &jwk) != nil {
+		return ""
+	}
+	return thumbprint(jwk)
+}
+
+// WithThumbprints returns a copy whose key ids are thumbprints, which stay unique in a set that joins keys.
+func (s JWKS) WithThumbprints() JWKS {
+	keys := make([]map[string]string, len(s.Keys))
+	for i, jwk := range s.Keys {
+		keys[i] = map[string]string{}
+		for name, value := range jwk {
+			keys[i][name] = value
+		}
+		keys[i]["kid"] = thumbprint(jwk)
+	}
+	return JWKS{keys}
+}
+
+func thumbprint(jwk map[string]string) string {
+	required := map[string]string{"crv": jwk["crv"], "kty": jwk["kty"], "x": jwk["x"]}
+	if y, ok := jwk["y"]; ok {
+		required["y"] = y
+	}
+	text, _ := json.Marshal(required) // It sorts the names, and cannot fail for strings.
+	digest := sha256.Sum256(text)
+	return base64.RawURLEncoding.EncodeToString(digest[:])
+}
 
 // JWKS returns the public keys of a signing key's enabled versions, oldest first. It makes one call for each
 // version.

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"novakms/internal/base58"
 	"novakms/internal/names"
 	pb "novakms/novakmsv1"
 )
@@ -89,7 +90,7 @@ type PublicKey struct {
 
 	PEM     string
 	JWK     json.RawMessage
-	Address string // The Ethereum address of a Secp256k1 key, the recipient of an Age key, otherwise empty.
+	Address string // Ethereum's address for Secp256k1, Solana's for Ed25519, the recipient for Age, otherwise empty.
 }
 
 // Statement returns the signed statement as JSON. Anybody can check it with the package novakms/statement.
@@ -148,6 +149,7 @@ func (c *Client) RotateKey(ctx context.Context, name string, options *RotateKeyO
 
 // DisableKey disables a version and all older ones. Only the application's owner can enable them again.
 func (c *Client) DisableKey(ctx context.Context, name string, version uint32) (KeyInfo, error) {
+	defer c.channel.forgetWallets()
 	r, err := c.keys.DisableKey(ctx, &pb.DisableKeyRequest{Name: name, Version: version})
 	return keyInfoOf(r.GetKey()), err
 }
@@ -158,7 +160,7 @@ func (c *Client) GetPublicKey(ctx context.Context, name string, version uint32) 
 }
 
 // GetPublishedKey is GetPublicKey for any application. It returns ErrNotFound unless the key was created as
-// Public.
+// Public. Version 0 is the newest, whatever an application file says.
 func (c *Client) GetPublishedKey(ctx context.Context, appID uint64, name string,
 	version uint32) (PublicKey, error) {
 	request := &pb.GetPublishedKeyRequest{AppId: appID, Name: name, Version: version}
@@ -210,6 +212,9 @@ func keyInfoOf(k *pb.KeyInfo) KeyInfo {
 func publicKeyOf(r *pb.GetPublicKeyResponse, err error) (PublicKey, error) {
 	if err != nil {
 		return PublicKey{}, err
+	}
+	if keyTypeOf(r.Type) == Ed25519 {
+		r.Address = base58.Encode(r.PublicKey)
 	}
 	return PublicKey{r.ChainId, fmt.Sprintf("%#x", r.KmsRegistry), r.Generation, r.AppId, r.Name,
 		keyTypeOf(r.Type), r.Version, r.PublicKey, r.Signature, r.Pem, json.RawMessage(r.Jwk), r.Address}, nil

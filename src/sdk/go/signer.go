@@ -93,11 +93,12 @@ func (c *Client) Signer(ctx context.Context, name string, version uint32, option
 // PublicKey returns the pinned version and public key.
 func (s *Signer) PublicKey() PublicKey {
 	key := s.key
-	key.Raw = clone(key.Raw)
+	key.Raw, key.Signature, key.JWK = clone(key.Raw), clone(key.Signature), clone(key.JWK)
 	return key
 }
 
-// Address returns the Ethereum address of a Secp256k1 key, and otherwise an empty string.
+// Address returns the Ethereum address of a Secp256k1 key, the Solana address of an Ed25519 key, and otherwise
+// an empty string.
 func (s *Signer) Address() string { return s.key.Address }
 
 // Sign is Client.Sign with the pinned version.

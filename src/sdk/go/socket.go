@@ -97,7 +97,7 @@ func (s *agentSocket) dialFrames(ctx context.Context) (*frameConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn.Write(ping) // At once: an agent chooses gRPC after 10 ms. The read reports a failure.
+	conn.Write(ping) // At once: agents up to 0.4.0 choose gRPC after 10 ms. The read reports a failure.
 	var header *pb.FrameHeader
 	if err := s.awaitRead(ctx, conn, func() { header = readHeader(conn) }); err != nil {
 		return nil, err

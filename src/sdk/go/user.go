@@ -4,11 +4,6 @@ package novakms
 
 import (
 	"context"
-	"math/big"
-	"reflect"
-	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 
@@ -24,31 +19,14 @@ type User struct {
 
 // User selects a user. The id is a string of valid UTF-8 that is not empty, an integer or a *big.Int; 42 and
 // "42" are the same user. With any other id, every call fails with the code InvalidArgument.
-func (c *Client) User(id any) User {
-	user := User{client: c}
-	if number, ok := id.(*big.Int); ok && number != nil {
-		user.id = number.String()
-	}
-	// By kind, so that a type such as "type UserID int64" works, whatever its String method returns.
-	switch value := reflect.ValueOf(id); {
-	case value.Kind() == reflect.String && utf8.ValidString(value.String()):
-		user.id = value.String()
-	case value.CanInt():
-		user.id = strconv.FormatInt(value.Int(), 10)
-	case value.CanUint():
-		user.id = strconv.FormatUint(value.Uint(), 10)
-	}
-	return user
-}
+func (c *Client) User(id any) User { return User{c, names.UserID(id)} }
 
 func (u User) key(name string) (string, error) {
-	if strings.ContainsAny(name, "#@") {
-		return "", errorf(codes.InvalidArgument, "name: with a user, must be the name of a key without # or @")
+	key, err := names.OfUser(name, u.id)
+	if err != nil {
+		return "", errorf(codes.InvalidArgument, "%v", err)
 	}
-	if u.id == "" {
-		return "", errorf(codes.InvalidArgument, "user: must be an integer, or a string of UTF-8 that is not empty")
-	}
-	return names.OfUser(name, u.id), nil
+	return key, nil
 }
 
 // Encrypt is Client.Encrypt with this user's key.

@@ -3,8 +3,9 @@
 // the node in ./kms that the test kills.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
-import { on, once, setMaxListeners } from "node:events";
+import { on, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer as createHttp2Server } from "node:http2";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
@@ -13,6 +14,7 @@ import { setImmediate } from "node:timers/promises";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Client, ConditionFailedError } from "novakms";
 import { FrameHeaderSchema } from "novakms/v1/frame_pb";
+import { GetPublicKeyResponseSchema, KeyType } from "novakms/v1/keys_pb";
 
 const timeoutMs = 120_000;
 const SETTINGS = Buffer.from("000000040000000000", "hex"); // HTTP/2's first frame.
@@ -146,7 +148,6 @@ for (const [name, count, size] of [
 ]) {
   check(`${name} wait, and can end as not sent`, async (kms, accept) => {
     const controller = new AbortController();
-    setMaxListeners(count, controller.signal);
     const put = () => failure(kms.put("k", Buffer.alloc(size), { signal: controller.signal }));
     const errors = Array.from({ length: count }, put);
     await (await accept()).readMany(size ? 1 : 255);
@@ -261,12 +262,102 @@ check("after three late pings, gRPC is used only for a while", async (kms, accep
   }
 });
 
+check(
+  "with gRPC too, calls beyond the limit wait, and safe calls are sent again",
+  async (_, __, folder) => {
+    // An old agent that exits when it has 255 calls. The real agent takes its place.
+    const old = createHttp2Server().on("sessionError", () => {});
+    const sockets = [];
+    let count = 0;
+    old.on("stream", (stream) => {
+      stream.on("error", () => {});
+      if (++count === 255) for (const socket of sockets) socket.destroy();
+    });
+    const server = createServer((socket) => {
+      sockets.push(socket.on("error", () => {}));
+      socket.once("readable", () => {
+        const first = socket.read() ?? Buffer.of(0);
+        if (count < 255 && first[0] === 0) return socket.end(SETTINGS);
+        const agent = connect(count < 255 ? `${folder}/old` : process.env.NOVAKMS_SOCKET);
+        sockets.push(agent.on("error", () => socket.destroy()));
+        agent.write(first);
+        socket.pipe(agent).pipe(socket);
+      });
+    });
+    await once(old.listen(`${folder}/old`), "listening");
+    await once(server.listen(`${folder}/front`), "listening");
+    const kms = new Client({ socket: `${folder}/front`, timeoutMs });
+    try {
+      const sent = failure(kms.put("node/sent", "v"));
+      await Promise.all([
+        ...Array.from({ length: 300 }, () => kms.derive("p")),
+        kms.put("node/waiting", "v"),
+      ]);
+      assert.equal(verdict(await sent), "UNKNOWN maybeExecuted");
+    } finally {
+      for (const each of [kms, old, server]) each.close();
+      for (const socket of sockets) socket.destroy();
+    }
+  },
+);
+
+check("a known wallet needs a call only to confirm its key", async (_, accept, folder) => {
+  const { uptime } = process;
+  let seconds = uptime();
+  process.uptime = () => seconds;
+  try {
+    const connecting = Client.connect({ socket: `${folder}/socket`, timeoutMs });
+    let peer = await accept();
+    peer.socket.write(response(await peer.read()));
+    const kms = await connecting;
+    const open = (user) =>
+      kms.wallet("users", user).then(({ publicKey }) => publicKey.version, verdict);
+    /** Responds to the call with a key of this version. Version 0 is a refusal. */
+    async function serve(call, version) {
+      const { callId } = await Promise.race([peer.read(), call.then(() => assert.fail("no call"))]);
+      const key = create(GetPublicKeyResponseSchema, {
+        version,
+        type: KeyType.ED25519,
+        publicKey: Buffer.alloc(32, 1),
+      });
+      const payload = version ? toBinary(GetPublicKeyResponseSchema, key) : undefined;
+      peer.socket.write(frame("response", { callId, status: version ? 0 : 9 }, payload));
+      assert.equal(await call, version || "FAILED_PRECONDITION");
+    }
+    for (const user of [1, 2]) await serve(open(user), 1);
+    seconds += 0.011;
+    const confirming = open(1);
+    assert.equal(await open(2), 1);
+    await serve(confirming, 1);
+    (await kms.wallet("users", 2)).publicKey.raw.fill(0);
+    await serve(open(2), 1);
+    // Another version, a disable and its end each apply to all users.
+    for (const version of [2, 0, 3]) {
+      seconds += 0.011;
+      for (const user of [1, 2]) await serve(open(user), version);
+    }
+    const moved = kms.get("k");
+    peer.socket.destroy();
+    peer = await accept();
+    peer.socket.write(response(await peer.read()));
+    await moved;
+    await serve(open(1), 4);
+    kms.close();
+    assert.equal(await open(1), "CANCELLED");
+  } finally {
+    process.uptime = uptime;
+  }
+});
+
 test("gRPC is not loaded for a current agent, and an idle client lets the process exit", () => {
   const program = `new (require("novakms").Client)({ timeoutMs: 300000 }).whoami().then(() =>
     console.log(Object.keys(require.cache).some((path) => path.includes("grpc-js"))))`;
-  // On a busy machine, all pings of one run may be late.
-  const run = () => execFileSync(process.execPath, ["-e", program], { timeout: timeoutMs });
-  assert.ok(Array.from({ length: 10 }).some(() => `${run()}` === "false\n"));
+  const busy = `for (const turn of [setImmediate, queueMicrotask]) turn(() =>
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50))`;
+  const printed = execFileSync(process.execPath, ["-e", `${program}; ${busy}`], {
+    timeout: timeoutMs,
+  });
+  assert.equal(`${printed}`, "false\n");
 });
 
 check("2,000 calls of 10 kB complete while the agent is killed", async (_, __, folder) => {

@@ -149,9 +149,13 @@ export function keyOrders(kms) {
     SchnorrSign: async ({ data }, o) => ({
       signature: (await schnorr.sign(fromBase64(data), o)).toString("base64"),
     }),
-    async VerifyStatement({ statement, appId, signers, signer: pinned = signers, name }) {
+    async VerifyStatement({ statement, appId, signers, signer: pinned = signers, ...rest }) {
       const { verifyStatement } = await import("novakms/statement");
-      const key = verifyStatement(statement, { signer: pinned, name, appId: BigInt(appId) });
+      const key = verifyStatement(statement, {
+        signer: pinned,
+        ...rest,
+        appId: appId && BigInt(appId),
+      });
       return reply(GetPublicKeyResponseSchema, publicKey(key));
     },
     Ethereum: async (a) => (await import("./ethereum.mjs"))[a.library](signer, a),

@@ -2,7 +2,14 @@
 // Drives the TypeScript SDK.
 import { create, fromJson, toJson } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
-import { Client, ConditionFailedError, KeyChangedError, KmsError, LockLostError } from "novakms";
+import {
+  Client,
+  ConditionFailedError,
+  KeyChangedError,
+  KmsError,
+  LockLostError,
+  thumbprint,
+} from "novakms";
 import { StampSchema } from "novakms/v1/frame_pb";
 import { KmsService } from "novakms/v1/kms_pb";
 import { keyOrders } from "./keys.mjs";
@@ -91,6 +98,10 @@ const compound = {
   Jwks: async (_, { name, ...o }) => ({
     jwks: await kms.jwks(name, o),
     kid: (await kms.signer(name, 0, o)).kid,
+  }),
+  Thumbprints: async (_, { name, ...o }) => ({
+    jwks: await kms.jwks(name, { ...o, kid: "thumbprint" }),
+    kid: thumbprint((await kms.signer(name, { ...o, version: 0 })).publicKey),
   }),
   Acquire: (key, o) => kms.acquire(key, o).then(keep),
   TryAcquire: (key, o) => kms.tryAcquire(key, o).then(keep),

@@ -93,9 +93,11 @@ class Keys:
                 return {"signature": encoded(call(self.schnorr.sign, base64.b64decode(a["data"])))}
             case "VerifyStatement":
                 from novakms.statement import verify
-                pins = {int(g): a["signers"][g] for g in a["signers"]} if "signers" in a else a["signer"]
-                return public_key(verify(a["statement"], signer=pins, app_id=int(a["appId"]),
-                                         name=a["name"]))
+                if "signers" in a:
+                    a["signer"] = {int(g): pin for g, pin in a.pop("signers").items()}
+                if "appId" in a:
+                    a["app_id"] = int(a.pop("appId"))
+                return public_key(verify(**a))
             case "Ethereum":
                 import ethereum
                 if isinstance(self.signer, novakms.AsyncWallet):

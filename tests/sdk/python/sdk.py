@@ -151,6 +151,9 @@ def compound(order: Any) -> Any:
         case "Jwks":
             return {"jwks": wait_for(kms.jwks(order["name"], **options)),
                     "kid": wait_for(kms.signer(order["name"], version=0, **options)).kid}
+        case "Thumbprints":
+            return {"jwks": wait_for(kms.jwks(order["name"], kid="thumbprint", **options)),
+                    "kid": wait_for(kms.get_public_key(order["name"], **options)).thumbprint}
         case "Hold":
             lock = hold(order["key"], options)
         case "Acquire":

@@ -10,6 +10,7 @@ import (
 	"math/big"
 
 	"novakms"
+	"novakms/internal/base58"
 )
 
 var formats = map[novakms.KeyType]struct {
@@ -39,6 +40,8 @@ func addForms(key *novakms.PublicKey) {
 	switch key.Type {
 	case novakms.Secp256k1:
 		key.Address = checksumAddress(key.Raw)
+	case novakms.Ed25519:
+		key.Address = base58.Encode(key.Raw)
 	case novakms.Age:
 		key.Address = ageRecipient(key.Raw)
 	}

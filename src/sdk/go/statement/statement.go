@@ -10,8 +10,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"log"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/decred/dcrd/dcrec/secp256k1/v4"
 	"github.com/decred/dcrd/dcrec/secp256k1/v4/ecdsa"
@@ -29,16 +31,49 @@ const (
 		"bytes publicKey)"
 )
 
+var warning sync.Once
+
 // Expected is what the verifier knows beforehand.
 type Expected struct {
-	Signer string // The address of the cluster's statement signer. Never take it from the statement's sender.
+	// The address of the cluster's statement signer, or Signers as "0=0x...,1=0x...". Never take it from the
+	// statement's sender.
+	Signer string
 	AppID  uint64
 	Name   string
 	// Instead of Signer: the signer of each generation that the verifier accepts.
 	Signers map[uint32]string
+	// Unless nil: the statement must be for this user's child of the key. The id is as for Client.User.
+	User any
+	// Unless nil: an application file's content. It must declare the key, and supplies the defaults of Signer and
+	// AppID. Never take it from the statement's sender.
+	App []byte
+	// 0 means the application file's current version, or else any.
+	Version uint32
 }
 
-func (e Expected) signerOf(generation uint32) ([]byte, error) {
+func parseSigners(list string) (map[uint32]string, error) {
+	signers := map[uint32]string{}
+	for _, pin := range strings.Split(list, ",") {
+		digits, signer, _ := strings.Cut(pin, "=")
+		generation, err := strconv.ParseUint(digits, 10, 32)
+		if err == nil {
+			_, err = fromHex("signer", signer, 20)
+		}
+		if err != nil || signers[uint32(generation)] != "" {
+			return nil, invalid("signer: a list must be like 0=0x...,1=0x..., with each generation once")
+		}
+		signers[uint32(generation)] = signer
+	}
+	return signers, nil
+}
+
+func (e Expected) signerOf(generation uint32) (_ []byte, err error) {
+	if e.Signers == nil && strings.Contains(e.Signer, "=") {
+		if e.Signers, err = parseSigners(e.Signer); err != nil {
+			return nil, err
+		}
+		e.Signer = ""
+	}
 	if e.Signers == nil {
 		return fromHex("signer", e.Signer, 20)
 	}
@@ -57,25 +92,59 @@ func (e Expected) signerOf(generation uint32) ([]byte, error) {
 // computed from the signed key.
 func Verify(statement []byte, expected Expected) (novakms.PublicKey, error) {
 	key, err := parse(statement)
+	if err == nil && expected.App != nil {
+		err = expected.checkWithFile(key)
+	} else if err == nil {
+		err = expected.check(key)
+	}
 	if err != nil {
 		return novakms.PublicKey{}, err
 	}
-	pinned, err := expected.signerOf(key.Generation)
+	if !names.IsOfAnID(key.Name) {
+		warning.Do(func() {
+			log.Print("novakms: no user id yields this name's context, so Wallet never opens the key. Set Expected.User")
+		})
+	}
+	addForms(&key)
+	return key, nil
+}
+
+func (e Expected) checkWithFile(key novakms.PublicKey) error {
+	file, err := parseAppFile(e.App)
 	if err != nil {
-		return novakms.PublicKey{}, err
+		return err
+	}
+	if err := file.complete(&e, key.Generation); err != nil {
+		return err
+	}
+	if err := e.check(key); err != nil {
+		return err
+	}
+	return file.check(key, e.Version == 0)
+}
+
+func (e Expected) check(key novakms.PublicKey) error {
+	pinned, err := e.signerOf(key.Generation)
+	if err != nil {
+		return err
+	}
+	if e.User != nil {
+		if e.Name, err = names.OfUser(e.Name, names.UserID(e.User)); err != nil {
+			return invalid("%v", err)
+		}
 	}
 	signer, err := recoverSigner(key)
 	switch {
 	case err != nil:
-		return novakms.PublicKey{}, err
+		return err
 	case !bytes.Equal(signer, pinned):
-		return novakms.PublicKey{}, invalid("statement: it was altered, or not signed by %#x", pinned)
-	case key.AppID != expected.AppID || key.Name != expected.Name:
-		return novakms.PublicKey{}, invalid("statement: it is not for the key %q of app %d", expected.Name,
-			expected.AppID)
+		return invalid("statement: it was altered, or not signed by %#x", pinned)
+	case key.AppID != e.AppID || key.Name != e.Name:
+		return invalid("statement: it is not for the key %q of app %d", e.Name, e.AppID)
+	case e.Version != 0 && key.Version != e.Version:
+		return invalid("statement: it is for version %d, not %d", key.Version, e.Version)
 	}
-	addForms(&key)
-	return key, nil
+	return nil
 }
 
 func invalid(format string, arguments ...any) error {

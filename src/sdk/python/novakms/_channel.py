@@ -15,6 +15,7 @@ from ._connection import MESSAGE_BYTES_MAX, Connection, Wait, too_large
 from ._errors import Code, DeadlineExceeded, error_of
 from ._frames import FrameConnection
 from ._grpc import GrpcConnection
+from ._wallet_cache import WalletCache
 
 T = TypeVar("T")
 
@@ -27,6 +28,7 @@ class Channel:
         self._pid = os.getpid()
         self._idle: list[Connection] = []
         self._is_closed = False
+        self.wallets = WalletCache()
 
     def _pop(self) -> Connection | None:
         try:
@@ -54,6 +56,7 @@ class Channel:
             if connection.is_alive():
                 return connection
             self._disconnect(connection)
+        self.wallets = WalletCache()  # This may be another agent, with another file.
         return FrameConnection(self._path)
 
     def call(self, call: Call[T], deadline: float) -> Generator[Wait, None, T]:
@@ -81,6 +84,8 @@ class Channel:
                              f"the connection to novakms-agent failed during the call ({why})")
             error.maybe_executed = is_undecided
         finally:
+            if call.method == "DisableKey":
+                self.wallets = WalletCache()
             if connection.is_idle and not self._is_closed:
                 self._idle.append(connection)
             else:

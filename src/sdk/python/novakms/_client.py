@@ -16,7 +16,7 @@ from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
 from ._channel import Channel
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
-from ._jwks import Jwks, jwks
+from ._jwks import Jwks, Kid, jwks
 from ._keys import KeyInfo, PublicKey, SecretInfo
 from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
 from ._lock import AsyncLock, Lock, OnLost
@@ -108,6 +108,22 @@ class _Base:
             raise error_of(Code.FAILED_PRECONDITION, "wallet() needs a client from novakms.connect() "
                            "or novakms.connect_async()")
         return user_key(name, user)
+
+    def _wallet_key(self, name: str, version: int | None, expected: bytes | None,
+                    timeout: float | None) -> Steps[PublicKey]:
+        self._check_owner()
+        version = 0 if version is None else _calls.unsigned("version", version)
+        cache = self._channel.wallets
+        may_call = not self._is_closed and (timeout is None or timeout > 0)
+        if may_call and (known := cache.find(name, version)) and expected in (None, known.raw):
+            return known
+        try:
+            key: PublicKey = yield pin(name, version, expected, timeout)
+        except BaseException:
+            cache.doubt(name, version)
+            raise
+        cache.add(name, version, key)
+        return key
 
     def close(self) -> None:
         """Closes the connections. Calls in flight run to completion."""
@@ -201,7 +217,7 @@ class Client(_Base):
         `user` is a str or an int; 42 and "42" are the same user. The wallet pins the application file's
         current version. Pass `version` for a former wallet."""
         name = self._wallet_name(name, user)
-        key = self._run(pin(name, 0 if version is None else version, expected_public_key, timeout))
+        key = self._perform(self._wallet_key(name, version, expected_public_key, timeout))
         return wallet_of(key, self._run, name)
 
     def signer(self, name: str, *, version: int = OMITTED, expected_public_key: bytes | None = None,
@@ -212,10 +228,11 @@ class Client(_Base):
         With `expected_public_key`, raises KeyChanged unless the version has that raw public key."""
         return Signer(self._run(self._pin(name, version, expected_public_key, timeout)), self._run, name)
 
-    def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
+    def jwks(self, name: str, *, kid: Kid = "version", timeout: float | None = None) -> Jwks:
         """Returns the JSON Web Key Set of a signing key's enabled versions, oldest first. Each `kid` is
-        that of the version's signer. This takes one call for each version."""
-        return self._perform(jwks(name, self._retry(timeout)))
+        that of the version's signer, or with kid="thumbprint" its public key's thumbprint, which stays
+        unique in a set that joins keys. This takes one call for each version."""
+        return self._perform(jwks(name, kid, self._retry(timeout)))
 
     def update(self, key: Data, function: Callable[[bytes | None], Data], *, ttl: float | None = None,
                attempts: int = ATTEMPTS_DEFAULT, timeout: float | None = None) -> Versioned:
@@ -402,7 +419,7 @@ class AsyncClient(_Base):
                      timeout: float | None = None) -> AsyncWallet:
         """As Client.wallet. It needs a client from connect_async()."""
         name = self._wallet_name(name, user)
-        key = await self._run(pin(name, 0 if version is None else version, expected_public_key, timeout))
+        key = await self._perform(self._wallet_key(name, version, expected_public_key, timeout))
         return AsyncWallet(key, self._run, name)
 
     async def signer(self, name: str, *, version: int = OMITTED,
@@ -412,9 +429,9 @@ class AsyncClient(_Base):
         key = await self._run(self._pin(name, version, expected_public_key, timeout))
         return AsyncSigner(key, self._run, name)
 
-    async def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
+    async def jwks(self, name: str, *, kid: Kid = "version", timeout: float | None = None) -> Jwks:
         """As Client.jwks."""
-        return await self._perform(jwks(name, self._retry(timeout)))
+        return await self._perform(jwks(name, kid, self._retry(timeout)))
 
     async def update(self, key: Data, function: Callable[[bytes | None], Data | Awaitable[Data]], *,
                      ttl: float | None = None, attempts: int = ATTEMPTS_DEFAULT,

@@ -13,6 +13,10 @@ from ._errors import Error
 from .v1.frame_pb2 import FrameHeader, Ping
 
 _PREFIX = struct.Struct(">IH")  # The length of everything after the first four bytes, and the header's.
+_OPENING_TOKEN = int.from_bytes(b"novakms1", "little")  # It selects frames however late it arrives.
+# The agent sends a silent client these SETTINGS, which decide nothing.
+_INVITATION_START = bytes.fromhex("00001e040000000000f04b")
+_INVITATION_BYTES = 39
 
 
 def _encode(header: FrameHeader, payload: bytes = b"") -> bytes:
@@ -33,12 +37,16 @@ class FrameConnection(Connection):
     def establish(self, deadline: float) -> Generator[Wait, None, bool]:
         """Pings, so that no call is sent on a declined connection. Returns False if the agent does not
         respond with a frame."""
-        self._send(_encode(FrameHeader(ping=Ping())))
+        self._send(_encode(FrameHeader(ping=Ping(token=_OPENING_TOKEN))))
         try:
             frame = None
             while not frame:
                 yield self.sock.fileno(), False, seconds_left(deadline)
                 self._read()
+                if _INVITATION_START.startswith(self._input[:len(_INVITATION_START)]):
+                    if len(self._input) < _INVITATION_BYTES:
+                        continue
+                    del self._input[:_INVITATION_BYTES]
                 if self._input[4:6] == b"\0\0":  # HTTP/2's SETTINGS.
                     return False
                 frame = self._next_frame()

@@ -29,7 +29,7 @@ _PREFIX = struct.Struct(">BI")  # Of a gRPC message: whether it is compressed, a
 _FRAME_HEAD_BYTES = 9  # RFC 9113, 4.1: three bytes of length, then the type.
 _GOAWAY_TYPE = 7
 _GOAWAY = struct.Struct(">II")  # The last stream id and the error code. A text follows.
-# A newer agent also chooses gRPC if a busy process sends its ping late. A connection is therefore
+# Agents of 0.3.0 and 0.4.0 choose gRPC if a ping arrives late. A connection is therefore
 # replaced after this many calls, and its successor tries frames again.
 _CALLS_MAX = 64
 

@@ -11,7 +11,7 @@ from typing import Any, TypeVar, cast
 from ._calls import Call, Data, as_bytes, batch, item_failure, unsigned
 from ._errors import Code, Error, InvalidArgument, error_of
 from ._keys import (BitcoinNetwork, CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey,
-                    SchnorrKey, SchnorrSignature, Secret, SecretInfo, Signature)
+                    SchnorrKey, SchnorrSignature, Secret, SecretInfo, Signature, solana_address)
 from ._users import OMITTED, UserId, user_key
 from .v1 import keys_pb2 as pb
 
@@ -88,6 +88,13 @@ def _name(name: str, user: UserId = OMITTED) -> str:
     return name
 
 
+def _associated(data: Data | int) -> bytes:
+    """An integer means its decimal digits, as in a user's id."""
+    if isinstance(data, int) and not isinstance(data, bool):
+        return b"%d" % data
+    return as_bytes("associated_data", data)  # type: ignore[arg-type]  # It refuses a bool.
+
+
 def _key_info(key: pb.KeyInfo) -> KeyInfo:
     return KeyInfo(key.name, _type(key.type), key.is_public, key.newest_version,
                    key.lowest_enabled_version, key.generation, _moment(key.created_unix_ms),
@@ -100,9 +107,10 @@ def _secret_info(secret: pb.SecretInfo) -> SecretInfo:
 
 
 def _public_key(r: pb.GetPublicKeyResponse) -> PublicKey:
+    address = solana_address(r.public_key) if r.type == pb.KEY_TYPE_ED25519 else r.address
     return PublicKey(r.chain_id, "0x" + r.kms_registry.hex(), r.generation, r.app_id, r.name,
                      _type(r.type), r.version, r.public_key, r.signature, r.pem,
-                     json.loads(r.jwk or "{}"), r.address)
+                     json.loads(r.jwk or "{}"), address)
 
 
 def create_key(name: str, type: KeyType, *, public: bool = False,
@@ -156,41 +164,42 @@ def disable_key(name: str, version: int, *, timeout: float | None = None) -> Cal
     return _KeyCall("DisableKey", request, lambda r: _key_info(r.key), timeout)
 
 
-def encrypt(name: str, plaintext: Data, *, associated_data: Data = b"", user: UserId = OMITTED,
+def encrypt(name: str, plaintext: Data, *, associated_data: Data | int = b"", user: UserId = OMITTED,
             timeout: float | None = None) -> Call[bytes]:
     """Encrypts up to 1 MiB with the current version of an xaes-256-gcm key, or of one `user`'s key.
     Decryption needs the same `associated_data` and `user`."""
     request = pb.EncryptRequest(name=_name(name, user), plaintext=as_bytes("plaintext", plaintext),
-                                associated_data=as_bytes("associated_data", associated_data))
+                                associated_data=_associated(associated_data))
     return _KeyCall("Encrypt", request, lambda r: bytes(r.ciphertext), timeout)
 
 
-def decrypt(name: str, ciphertext: Data, *, associated_data: Data = b"", version: int | None = None,
-            user: UserId = OMITTED, timeout: float | None = None) -> Call[bytes]:
+def decrypt(name: str, ciphertext: Data, *, associated_data: Data | int = b"",
+            version: int | None = None, user: UserId = OMITTED,
+            timeout: float | None = None) -> Call[bytes]:
     """Decrypts a result of encrypt, or an age file. Raises InvalidArgument if it is not authentic.
 
     `version` is only for an age key. Without it, the node tries the 8 newest enabled versions."""
     request = pb.DecryptRequest(name=_name(name, user), ciphertext=as_bytes("ciphertext", ciphertext),
-                                associated_data=as_bytes("associated_data", associated_data),
+                                associated_data=_associated(associated_data),
                                 version=_optional("version", version))
     return _KeyCall("Decrypt", request, lambda r: bytes(r.plaintext), timeout)
 
 
-def rewrap(name: str, ciphertext: Data, *, associated_data: Data = b"", user: UserId = OMITTED,
+def rewrap(name: str, ciphertext: Data, *, associated_data: Data | int = b"", user: UserId = OMITTED,
            timeout: float | None = None) -> Call[bytes]:
     """Re-encrypts a ciphertext with the current version. The plaintext stays in the node."""
     request = pb.RewrapRequest(name=_name(name, user), ciphertext=as_bytes("ciphertext", ciphertext),
-                               associated_data=as_bytes("associated_data", associated_data))
+                               associated_data=_associated(associated_data))
     return _KeyCall("Rewrap", request, lambda r: bytes(r.ciphertext), timeout)
 
 
-def generate_data_key(name: str, *, length: int = 32, associated_data: Data = b"",
+def generate_data_key(name: str, *, length: int = 32, associated_data: Data | int = b"",
                       user: UserId = OMITTED, timeout: float | None = None) -> Call[DataKey]:
     """Returns a random key of 16 to 1024 bytes, and a ciphertext from which decrypt recovers it."""
     if not unsigned("length", length):
         raise InvalidArgument("length: must be 16 to 1024 bytes")
     request = pb.GenerateDataKeyRequest(name=_name(name, user), length=length,
-                                        associated_data=as_bytes("associated_data", associated_data))
+                                        associated_data=_associated(associated_data))
     return _KeyCall("GenerateDataKey", request, lambda r: DataKey(r.plaintext, r.ciphertext, r.version),
                     timeout)
 
@@ -201,7 +210,7 @@ def _batch(method: str, name: str, items: Iterable[CipherItem | Data], user: Use
     for given in batch("items", items):
         item = given if isinstance(given, CipherItem) else CipherItem(given)
         request.entries.add(input=as_bytes("data", item.data),
-                            associated_data=as_bytes("associated_data", item.associated_data))
+                            associated_data=_associated(item.associated_data))
     return _KeyCall(method, request, lambda r: [item_failure(i.status) or i.output for i in r.items],
                     timeout)
 
@@ -331,7 +340,8 @@ def verify_mac(name: str, message: Data, mac: bytes, *, version: int | None = No
 
 def get_published_key(app_id: int, name: str, *, version: int | None = None,
                       timeout: float | None = None) -> Call[PublicKey]:
-    """As get_public_key, for any application. Raises NotFound unless the key was created as public."""
+    """As get_public_key, for any application. Raises NotFound unless the key was created as public.
+    The default version is the newest, whatever an application file says."""
     request = pb.GetPublishedKeyRequest(app_id=unsigned("app_id", app_id, 64), name=_name(name),
                                         version=_optional("version", version))
     return _KeyCall("GetPublishedKey", request, _public_key, timeout)

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The arguments and results of calls with named keys and secrets."""
+import base64
+import hashlib
 import json
 import struct
 from dataclasses import dataclass, field
@@ -13,6 +15,7 @@ KeyType = Literal["xaes-256-gcm", "secp256k1", "ed25519", "p256", "age", "hmac-s
 BitcoinNetwork = Literal["mainnet", "testnet", "signet", "regtest"]
 _HEADER = struct.Struct(">BII")  # Of a ciphertext: format, generation, version.
 _CIPHERTEXT_BYTES_MIN = 49
+_BASE58_DIGITS = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 
 @dataclass(frozen=True)
@@ -38,7 +41,7 @@ class CreatedKey(KeyInfo):
 class CipherItem:
     """One plaintext of batch_encrypt, or one ciphertext of batch_decrypt or batch_rewrap."""
     data: Data = field(repr=False)
-    associated_data: Data = field(default=b"", repr=False)
+    associated_data: Data | int = field(default=b"", repr=False)
 
 
 @dataclass(frozen=True)
@@ -95,12 +98,19 @@ class PublicKey:
     pem: str
     jwk: dict[str, str] = field(hash=False)
     address: str
-    """The Ethereum address of a secp256k1 key, the recipient of an age key, otherwise empty."""
+    """Ethereum's address for secp256k1, Solana's for ed25519, the recipient for age, otherwise empty."""
 
     @property
     def kid(self) -> str:
         """The key id in a JWKS: the version, in decimal."""
         return str(self.version)
+
+    @property
+    def thumbprint(self) -> str:
+        """The key's SHA-256 thumbprint (RFC 7638)."""
+        required = {name: self.jwk[name] for name in ("crv", "kty", "x", "y") if name in self.jwk}
+        digest = hashlib.sha256(json.dumps(required, separators=(",", ":")).encode()).digest()
+        return base64.urlsafe_b64encode(digest).rstrip(b"=").decode()
 
     @property
     def statement(self) -> str:
@@ -126,6 +136,14 @@ class SecretInfo:
 class Secret(SecretInfo):
     """The result of get_secret."""
     value: bytes = field(repr=False)
+
+
+def solana_address(raw: bytes) -> str:
+    number, text = int.from_bytes(raw, "big"), ""
+    while number:
+        number, digit = divmod(number, 58)
+        text = _BASE58_DIGITS[digit] + text
+    return "1" * (len(raw) - len(raw.lstrip(b"\0"))) + text
 
 
 def key_changed(key: PublicKey) -> KeyChanged:

@@ -3,6 +3,7 @@
 import hashlib
 import re
 from typing import Any
+from urllib.parse import unquote
 
 from ._errors import InvalidArgument
 
@@ -40,3 +41,9 @@ def user_key(name: str, user: UserId) -> str:
     if len(name) + 1 + len(context) > _NAME_BYTES_MAX:
         context = "%%" + hashlib.sha256(raw).hexdigest()
     return f"{name}#{context}"
+
+
+def is_of_an_id(key: str) -> bool:
+    """Returns False for a child key that user_key returns for no id."""
+    name, _, context = key.partition("#")
+    return bool(re.fullmatch("[^%]*|%%[0-9a-f]{64}", context)) or user_key(name, unquote(context)) == key

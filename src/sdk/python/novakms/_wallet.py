@@ -23,7 +23,7 @@ class Wallet(Signer):
 
     @property
     def address(self) -> str:
-        """The Ethereum address of a secp256k1 key, otherwise empty."""
+        """Ethereum's address for a secp256k1 key, Solana's for an ed25519 key, otherwise empty."""
         return self._key.address
 
     def sign_transaction(self, transaction_dict: Any, blobs: Any = None) -> Any:
@@ -64,7 +64,7 @@ class AsyncWallet(AsyncSigner):
 
     @property
     def address(self) -> str:
-        """The Ethereum address of a secp256k1 key, otherwise empty."""
+        """Ethereum's address for a secp256k1 key, Solana's for an ed25519 key, otherwise empty."""
         return self._key.address
 
     async def sign_transaction(self, transaction_dict: Any, blobs: Any = None) -> Any:

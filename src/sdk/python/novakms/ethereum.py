@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An account for eth_account and web3.py whose key stays in the KMS. Needs the extra "ethereum"."""
+import functools
 from typing import Any, NoReturn
 
 try:
@@ -13,8 +14,23 @@ from . import _keys
 from ._errors import InvalidArgument
 from ._signer import Signer
 from ._wallet import Wallet
+from ._wallet_cache import WALLETS_MAX
 
 __all__ = ["KmsAccount"]
+
+
+class _HashedKey(PublicKey):  # type: ignore[misc]
+    """Computes its address once, which costs more than the rest of opening a known wallet."""
+
+    def __init__(self, raw: bytes) -> None:
+        super().__init__(raw[1:])
+        self._checksum_address = super().to_checksum_address()
+
+    def to_checksum_address(self) -> Any:
+        return self._checksum_address
+
+
+_hashed_key = functools.lru_cache(WALLETS_MAX)(_HashedKey)
 
 
 class _RemoteKey(PrivateKey):  # type: ignore[misc]
@@ -23,7 +39,7 @@ class _RemoteKey(PrivateKey):  # type: ignore[misc]
     def __init__(self, signer: Signer) -> None:
         self._signer = signer
         self._raw_key = b""
-        self.public_key = PublicKey(signer.public_key.raw[1:])
+        self.public_key = _hashed_key(signer.public_key.raw)
 
     def sign_msg_hash(self, message_hash: bytes) -> Signature:
         return Signature(self._signer.sign(message_hash))

@@ -3,8 +3,10 @@
 network, but the SDK's extra "statement". docs/reference/named-keys.md defines the format."""
 import base64
 import json
+import os
 import re
 import textwrap
+import warnings
 from collections.abc import Mapping
 from typing import Any
 
@@ -16,10 +18,12 @@ except ImportError as missing:
     raise ImportError(
         'novakms.statement needs: pip install eth-keys "eth-hash[pycryptodome]"') from missing
 
+from ._app_file import AppFile
 from ._calls import Data, as_bytes, unsigned
 from ._errors import InvalidArgument
 from ._key_calls import checked_name
-from ._keys import PublicKey
+from ._keys import PublicKey, solana_address
+from ._users import OMITTED, UserId, is_of_an_id, user_key
 
 __all__ = ["verify"]
 
@@ -38,25 +42,47 @@ _BECH32_DIGITS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _BECH32_GENERATOR = (0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3)
 
 
-def verify(statement: Data, *, signer: str | Mapping[int, str], app_id: int,
-           name: str) -> PublicKey:
-    """Returns the public key in a statement (JSON), if `signer` signed it for this app id and name.
-    Otherwise raises InvalidArgument.
+def verify(statement: Data, *, name: str, user: UserId = OMITTED, app: Data | os.PathLike[str] = OMITTED,
+           signer: str | Mapping[int, str] = OMITTED, app_id: int = OMITTED,
+           version: int | None = None) -> PublicKey:
+    """Returns the public key in a statement (JSON), if `signer` signed it for this app id, name, and any
+    `user` and `version`. Otherwise raises InvalidArgument.
 
-    `signer` is the address of the cluster's statement signer, or maps each accepted generation to its
-    signer. Never take it from the statement's sender.
+    `app` is an application file's content or Path. The file must declare the key, and supplies the
+    defaults of `signer`, `app_id` and `version`.
+    `signer` is the address of the cluster's statement signer, or has the signer of each accepted
+    generation, as a map or as "0=0x...,1=0x...". Never take it or the file from the statement's sender.
     The result's pem, jwk and address are computed from the signed key."""
-    unsigned("app_id", app_id, 64)
-    checked_name(name)
+    file = None if app is OMITTED else AppFile(app)
+    app_id = unsigned("app_id", file.app_id() if file and app_id is OMITTED else app_id, 64)
+    name = checked_name(name if user is OMITTED else user_key(name, user))
     key = _parse(statement)
-    pinned = signer.get(key.generation) if isinstance(signer, Mapping) else signer
-    if pinned is None:
-        raise InvalidArgument(f"signer: none is pinned for generation {key.generation}")
+    pinned = file.signer(key.generation) if file and signer is OMITTED else _pin(signer, key.generation)
     if _recover(key) != _hex("signer", pinned, 20):
         raise InvalidArgument(f"statement: it was altered, or not signed by {pinned}")
     if (key.app_id, key.name) != (app_id, name):
         raise InvalidArgument(f'statement: it is not for the key "{name}" of app {app_id}')
+    if version is not None and unsigned("version", version) not in (0, key.version):
+        raise InvalidArgument(f"statement: it is for version {key.version}, not {version}")
+    if file:
+        file.check(key, must_be_current=not version)
+    if not is_of_an_id(name):
+        warnings.warn("name: no user id yields this context, so wallet() never opens this key. Pass the "
+                      "id as `user`", stacklevel=2)
     return key
+
+
+def _pin(signer: str | Mapping[int, str], generation: int) -> str:
+    if isinstance(signer, str) and "=" in signer:
+        pins = [re.fullmatch("([0-9]{1,10})=(0x[0-9a-fA-F]{40})", pin) for pin in signer.split(",")]
+        signer = {int(pin[1]): pin[2] for pin in pins if pin}
+        if len(signer) != len(pins):
+            raise InvalidArgument("signer: a list must be like 0=0x...,1=0x..., with each "
+                                  "generation once")
+    pinned = signer.get(generation) if isinstance(signer, Mapping) else signer
+    if pinned is None:
+        raise InvalidArgument(f"signer: none is pinned for generation {generation}")
+    return pinned
 
 
 def _hex(what: str, text: Any, length: int) -> bytes:
@@ -133,6 +159,8 @@ def _jwk(curve: str, raw: bytes) -> dict[str, str]:
 def _address(kind: str, raw: bytes) -> str:
     if kind == "secp256k1":
         return str(EthereumKey(raw[1:]).to_checksum_address())
+    if kind == "ed25519":
+        return solana_address(raw)
     return _age_recipient(raw) if kind == "age" else ""
 
 

@@ -2,6 +2,7 @@
 // A call on its way to the agent, as both transports see it.
 import type { DescMessage, DescMethod } from "@bufbuild/protobuf";
 import { MethodOptions_IdempotencyLevel as Level } from "@bufbuild/protobuf/wkt";
+import { now } from "./clock";
 import { KmsError } from "./errors";
 
 export interface Method {
@@ -37,11 +38,6 @@ export function methodOf(desc: DescMethod): Method {
     METHODS.set(desc, method);
   }
   return method;
-}
-
-/** Monotonic milliseconds. */
-export function now(): number {
-  return process.uptime() * 1000;
 }
 
 /** The error of a call that is over before it was sent. */

@@ -8,14 +8,17 @@ import type {
   MessageInitShape,
   MessageShape,
 } from "@bufbuild/protobuf";
-import { type Call, checkMaySend, methodOf, now, unsentError } from "./call";
+import { type Call, checkMaySend, methodOf, unsentError } from "./call";
+import { type Timer, afterInput, now, startTimer } from "./clock";
 import { encode } from "./codec";
 import { type Fallback, dial } from "./dial";
 import { KmsError } from "./errors";
-import { type Events, FRAME_BYTES_MAX, FrameConnection, frameBytes } from "./frames";
+import { CALLS_MAX, type Events, FRAME_BYTES_MAX, FrameConnection, frameBytes } from "./frames";
 import type { GrpcChannel } from "./grpc";
 import { undecided } from "./status";
 import { Condition } from "./v1/kms_pb";
+import { onAbort } from "./wait";
+import { WalletCache } from "./wallet_cache";
 
 export interface ChannelOptions {
   /** Defaults to $NOVAKMS_SOCKET, or else /tmp/novakms-UID/agent.sock. */
@@ -35,7 +38,8 @@ interface Pending extends Call {
   reject(error: unknown): void;
   /** It may be sent again after an unknown outcome. */
   isRepeatable: boolean;
-  onAbort?: () => void;
+  /** Stops watching its signal. */
+  unwatch?: () => void;
   /** While it is in flight. */
   connection?: FrameConnection<Pending>;
   callId: number;
@@ -51,6 +55,13 @@ const TIMEOUT_MS_MAX = 300_000; // The longest timeout that a node allows.
 const SENDS_MAX = 3; // A call that crashes the agent must not do so until its deadline.
 // How long gRPC is used before the agent gets another ping.
 const FALLBACK_MS: Record<Fallback, number> = { "old agent": 60_000, "late pings": 1000 };
+const RESOLVED = Promise.resolve();
+
+// The agent accepts 1,024 connections, which forgotten clients must not use up. Garbage collection
+// may come too late, so a process also disconnects its oldest idle channels beyond this number.
+const CONNECTED_MAX = 64;
+const CONNECTED = new Set<Channel>();
+const OWNERS = new FinalizationRegistry((release: () => void) => release());
 
 function isRotationFromVersion(fields: Record<string, unknown>): boolean {
   return Boolean(fields.fromVersion);
@@ -88,6 +99,8 @@ class Queue {
 export class Channel {
   readonly path: string;
   readonly timeoutMs: number;
+  /** The client is a result of connect(). */
+  hasApp = false;
   /** Waiting or in flight, except with gRPC. */
   private readonly calls = new Set<Pending>();
   private readonly queue = new Queue();
@@ -96,11 +109,14 @@ export class Channel {
   private dialing?: AbortController;
   private grpc?: GrpcChannel;
   private grpcUntil = 0;
+  private grpcCallCount = 0;
+  private walletCache?: WalletCache;
   /** One timer serves all deadlines. It keeps the process alive while there are calls. */
-  private timer?: NodeJS.Timeout;
+  private timer?: Timer;
   private timerAt = Number.POSITIVE_INFINITY;
   private isFlushDue = false;
   private isClosed = false;
+  private isOrphan = false;
 
   private readonly events: Events<Pending> = {
     change: () => this.flushSoon(),
@@ -119,13 +135,44 @@ export class Channel {
     this.timeoutMs = timeoutMs;
   }
 
+  /** The wallets that the current connection has returned. The next agent may have another file. */
+  get wallets(): WalletCache | undefined {
+    if (this.isClosed || this.connections.at(-1)?.state !== "open") return undefined;
+    this.walletCache ??= new WalletCache();
+    return this.walletCache;
+  }
+
+  forgetWallets(): void {
+    this.walletCache = undefined;
+  }
+
+  /** Disconnects once the owner has been garbage-collected, and its calls are complete. */
+  belongTo(owner: object): void {
+    OWNERS.register(owner, () => {
+      this.isOrphan = true;
+      this.flushSoon();
+    });
+  }
+
+  /** The next call connects again. */
+  private disconnectIfIdle(): void {
+    if (this.calls.size + this.grpcCallCount > 0 || !CONNECTED.delete(this)) return;
+    this.dialing?.abort();
+    this.connections.at(-1)?.leave();
+    this.grpc?.close();
+    this.grpc = undefined;
+    this.forgetWallets();
+    this.stopTimer();
+  }
+
   /** Earlier calls still complete, unless they need a new connection. */
   close(): void {
     this.isClosed = true;
+    CONNECTED.delete(this);
     this.dialing?.abort();
     this.grpc?.close();
     this.leaveIfSent();
-    if (this.calls.size === 0) clearTimeout(this.timer);
+    if (this.calls.size === 0) this.stopTimer();
   }
 
   private leaveIfSent(): void {
@@ -153,7 +200,7 @@ export class Channel {
         signal,
         resolve,
         reject,
-        onAbort: undefined,
+        unwatch: undefined,
         connection: undefined,
         callId: 0,
         sendCount: 0,
@@ -170,21 +217,22 @@ export class Channel {
       throw new KmsError("RESOURCE_EXHAUSTED", message);
     }
     checkMaySend(call, this.isClosed);
-    if (call.signal) {
-      call.onAbort = () => this.interrupt(call);
-      call.signal.addEventListener("abort", call.onAbort);
-    }
-    if (this.calls.add(call).size === 1) this.timer?.ref();
-    this.wakeAt(call.deadline);
+    this.watch(call);
     this.queue.insert(call);
     this.flushSoon();
   }
 
+  private watch(call: Pending): void {
+    if (call.signal) call.unwatch = onAbort(call.signal, () => this.interrupt(call));
+    if (this.calls.add(call).size === 1) this.timer?.handle.ref();
+    this.wakeAt(call.deadline);
+  }
+
   private forget(call: Pending): void {
     this.queue.remove(call);
-    if (call.onAbort) call.signal?.removeEventListener("abort", call.onAbort);
+    call.unwatch?.();
     this.calls.delete(call);
-    if (this.calls.size === 0) this.timer?.unref();
+    if (this.calls.size === 0) this.timer?.handle.unref();
   }
 
   private fail(call: Pending, error: unknown): void {
@@ -227,11 +275,17 @@ export class Channel {
 
   private wakeAt(deadline: number): void {
     if (deadline >= this.timerAt) return;
-    clearTimeout(this.timer);
+    this.timer?.stop();
     this.timerAt = deadline;
     // After a blocked event loop, responses that have arrived are read first.
-    const expireSoon = () => setImmediate(() => this.expire());
-    this.timer = setTimeout(expireSoon, Math.max(Math.ceil(deadline - now()), 1));
+    const expireSoon = () => afterInput(() => this.expire());
+    this.timer = startTimer(expireSoon, Math.ceil(deadline - now()));
+  }
+
+  private stopTimer(): void {
+    this.timer?.stop();
+    this.timer = undefined;
+    this.timerAt = Number.POSITIVE_INFINITY;
   }
 
   private expire(): void {
@@ -241,17 +295,15 @@ export class Channel {
       if (call.deadline <= nowMs) this.interrupt(call);
       else earliest = Math.min(earliest, call.deadline);
     }
-    clearTimeout(this.timer);
-    this.timer = undefined;
-    this.timerAt = Number.POSITIVE_INFINITY;
+    this.stopTimer();
     this.wakeAt(earliest);
   }
 
-  /** All calls that start before the next tick share a write. */
+  /** Calls that start together share a write. Fake clocks replace nextTick, but not promises. */
   private flushSoon(): void {
     if (this.isFlushDue) return;
     this.isFlushDue = true;
-    process.nextTick(this.flush);
+    RESOLVED.then(this.flush);
   }
 
   private readonly flush = (): void => {
@@ -262,6 +314,7 @@ export class Channel {
       connection.write(nowMs, (callId) => this.dequeue(connection, callId, nowMs));
     }
     if (this.isClosed) this.leaveIfSent();
+    if (this.isOrphan) this.disconnectIfIdle();
     if (!this.queue.first || this.dialing || this.connections.at(-1)?.state === "open") return;
     // The agent may be another one after gRPC's connection has closed.
     if (nowMs < this.grpcUntil && this.grpc?.isConnected) this.sendWithGrpc(this.grpc);
@@ -280,21 +333,29 @@ export class Channel {
   }
 
   private async connect(): Promise<void> {
+    CONNECTED.add(this);
+    for (const channel of CONNECTED) {
+      if (CONNECTED.size <= CONNECTED_MAX) break;
+      channel.disconnectIfIdle();
+    }
+    this.forgetWallets();
     this.dialing = new AbortController();
+    const { signal } = this.dialing;
     try {
-      const result = await dial(this.path, this.dialing.signal);
+      const result = await dial(this.path, signal);
       if (typeof result === "string") {
-        if (!this.isClosed) this.fallBack(result);
-      } else if (this.isClosed) {
+        if (!signal.aborted) this.fallBack(result);
+      } else if (signal.aborted) {
         result.destroy();
       } else {
         this.connections = this.connections.filter(({ state }) => state !== "closed");
         this.connections.push(new FrameConnection(result, this.events));
       }
     } catch (error) {
-      while (this.queue.first) this.fail(this.queue.first, error);
+      while (this.queue.first && !signal.aborted) this.fail(this.queue.first, error);
     }
     this.dialing = undefined;
+    if (signal.aborted) this.flushSoon(); // A call may have started since then.
   }
 
   private fallBack(why: Fallback): void {
@@ -305,10 +366,24 @@ export class Channel {
   }
 
   private sendWithGrpc(grpc: GrpcChannel): void {
-    while (this.queue.first) {
-      const call = this.queue.first;
-      this.forget(call);
-      grpc.send(call).then(call.resolve, (error) => this.fail(call, error));
+    while (this.queue.first && this.grpcCallCount < CALLS_MAX)
+      this.exchangeWithGrpc(grpc, this.queue.first);
+  }
+
+  private async exchangeWithGrpc(grpc: GrpcChannel, call: Pending): Promise<void> {
+    this.forget(call); // gRPC watches its deadline and its signal.
+    call.sendCount++;
+    this.grpcCallCount++;
+    const outcome = await grpc.send(call).catch((error) => ({ error, isLost: false }));
+    this.grpcCallCount--;
+    this.flushSoon();
+    if ("response" in outcome) {
+      call.resolve(outcome.response);
+    } else if (outcome.isLost && !call.signal?.aborted) {
+      this.watch(call);
+      this.repeat(call, outcome.error);
+    } else {
+      this.fail(call, outcome.error);
     }
   }
 }

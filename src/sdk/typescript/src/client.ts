@@ -210,9 +210,12 @@ function versioned(value: Bytes, response: pb.PutIfResponse | pb.GetLatestRespon
   return { value, version: versionOf(version), expires: moment(expiresUnixMs), mayMiss };
 }
 
+// A name could collide with a field of an application's subclass, and a #field would fail in a Proxy.
+const DERIVATION = Symbol("derivation");
+
 /** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
 export class Client extends KeyClient {
-  private derivation: { kdf: Kdf; generation: number };
+  private [DERIVATION]: { kdf: Kdf; generation: number };
   private readonly durability: Durability;
   private readonly updates = new Updates();
   private locks?: LockCalls;
@@ -223,7 +226,7 @@ export class Client extends KeyClient {
     choice("kdf", KDFS, kdf);
     choice("durability", DURABILITIES, durability);
     super(new Channel(options));
-    this.derivation = { kdf, generation: 0 };
+    this[DERIVATION] = { kdf, generation: 0 };
     this.durability = durability;
   }
 
@@ -234,8 +237,8 @@ export class Client extends KeyClient {
     const client = new Client({ socket, timeoutMs, durability: "quorum" });
     try {
       const app = await client.channel.call(AgentService.method.getApplication, {}, { signal });
-      client.derivation = { kdf: kdfOf(app.deriveKdf), generation: app.deriveGeneration };
-      client.hasApp = true;
+      client[DERIVATION] = { kdf: kdfOf(app.deriveKdf), generation: app.deriveGeneration };
+      client.channel.hasApp = true;
       return client;
     } catch (error) {
       client.close();
@@ -255,7 +258,7 @@ export class Client extends KeyClient {
   /** Like derive, but also returns the newest generation of the master secret. */
   async deriveKey(path: Data, options: DeriveOptions & CallOptions = {}): Promise<DerivedKey> {
     checkOptions(options, "context", "length", "kdf", "generation");
-    const request = deriveRequest(path, options, this.derivation);
+    const request = deriveRequest(path, options, this[DERIVATION]);
     const response = await this.channel.call(METHOD.derive, request, options);
     const { generation, newestGeneration } = response;
     const derived = { key: checkedKey(request.generation, response), generation, newestGeneration };
@@ -394,7 +397,9 @@ export class Client extends KeyClient {
     checkOptions(options);
     for (const spec of specs)
       checkNames("specs", spec, ["path", "context", "length", "kdf", "generation"]);
-    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec, this.derivation)) };
+    const request = {
+      items: specs.map((spec) => deriveRequest(spec.path, spec, this[DERIVATION])),
+    };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
     return items.map(
       (item, at) => itemError(item) ?? checkedKey(request.items[at]?.generation, item),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Checks and converts the arguments and results of calls. The offline verifier uses this in browsers too.
-import { refuse } from "./options";
+import { refuse, refusePromise } from "./options";
 
 /** A string is encoded as UTF-8. */
 export type Data = Uint8Array | string;
@@ -33,6 +33,7 @@ export function bytes(name: string, data: Data): Uint8Array {
   if (isUint8Array(data)) return data;
   // Encoding turns every lone surrogate into U+FFFD, so different paths would yield the same key.
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
+    refusePromise(name, data);
     refuse(`${name}: must be a Uint8Array or a well-formed string`);
   }
   return shortAscii(data) ?? UTF8.encode(data);

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Opens a connection, and finds out whether the agent serves frames (docs/reference/protocol.md,
 // section 20).
-import { now } from "./call";
+import { now } from "./clock";
 import { decode } from "./codec";
 import { AgentSocket, LENGTH_BYTES, PREFIX_BYTES, pingFrame } from "./frames";
 import { checkOwner, connectError, declined, refusalText } from "./socket";
 import { FrameHeaderSchema } from "./v1/frame_pb";
 
 const ATTEMPTS_MAX = 3;
-// The agent chooses gRPC for a client that is silent for 10 ms. A busy event loop delays the ping.
+// Agents of 0.3.0 and 0.4.0 choose gRPC after 10 ms of silence. A busy event loop delays the ping.
 const PING_MS_MAX = 5;
+// Later agents send a silent client these SETTINGS, which decide nothing.
+const INVITATION_START = Buffer.from("00001e040000000000f04b", "hex");
+const INVITATION_BYTES = 39;
 
 /** The agent has responded in HTTP/2: to a timely ping, or only to late ones. */
 export type Fallback = "old agent" | "late pings";
@@ -39,6 +42,11 @@ function greet(socket: AgentSocket, path: string): Promise<{ data: Buffer; isLat
     let isConnected = false;
     const collect = (data: Buffer) => {
       greeting.data = Buffer.concat([greeting.data, data]);
+      const start = greeting.data.subarray(0, INVITATION_START.length);
+      if (start.equals(INVITATION_START.subarray(0, start.length))) {
+        if (greeting.data.length < INVITATION_BYTES) return;
+        greeting.data = greeting.data.subarray(INVITATION_BYTES);
+      }
       if (greeting.data.length < greetingEnd(greeting.data)) return;
       socket.off("data", collect).pause().unshift(greeting.data);
       resolve(greeting);

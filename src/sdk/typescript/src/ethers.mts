@@ -2,7 +2,7 @@
 // An ethers signer whose key stays in the KMS. Needs ethers 6.14 or later.
 import * as ethers from "ethers";
 import { hex } from "./convert.js";
-import { type Signer, checkEthereumSigner } from "./signer.js";
+import { type Signer, ethereumAccountOf } from "./signer.js";
 
 /** Signs transactions, messages, typed data and EIP-7702 authorizations with a secp256k1 signer. */
 export class KmsSigner extends ethers.AbstractSigner {
@@ -11,9 +11,8 @@ export class KmsSigner extends ethers.AbstractSigner {
 
   constructor(signer: Signer, provider?: ethers.Provider | null) {
     super(provider);
-    checkEthereumSigner(signer);
     this.#signer = signer;
-    this.address = ethers.computeAddress(hex(signer.publicKey.raw));
+    this.address = ethereumAccountOf(signer, ethers.computeAddress).address;
   }
 
   async getAddress(): Promise<string> {

@@ -14,8 +14,10 @@ export const LENGTH_BYTES = 4;
 export const PREFIX_BYTES = 6; // The frame's length, and its header's.
 const REQUEST_HEADER_BYTES_MAX = 19; // With its length, and without the method's name.
 // At 256 calls the agent stops reading, and would not see cancellations.
-const CALLS_MAX = 255;
+export const CALLS_MAX = 255;
 const WRITE_BYTES = 64 << 10; // No further frame joins a write of this size.
+// It selects frames however late it arrives.
+const OPENING_TOKEN = Buffer.from("novakms1").readBigUInt64LE();
 
 type Kind = MessageInitShape<typeof FrameHeaderSchema>["kind"];
 
@@ -59,7 +61,7 @@ function append(kind: Kind, payload?: Uint8Array): void {
 }
 
 export function pingFrame(): Uint8Array {
-  append({ case: "ping", value: {} });
+  append({ case: "ping", value: { token: OPENING_TOKEN } });
   return OUTPUT.take();
 }
 

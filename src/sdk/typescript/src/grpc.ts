@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// gRPC calls, for agents up to 0.2.0. Loading grpc-js is slow, so only channel.ts loads this module,
-// when it meets such an agent.
-import { setImmediate } from "node:timers/promises";
+// gRPC calls, for agents up to 0.2.0, and up to 0.4.0 after late pings. Loading grpc-js is slow, so
+// only channel.ts loads this module, when it meets such an agent.
 import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
-import { type Call, checkMaySend, now } from "./call";
+import { type Call, checkMaySend } from "./call";
+import { afterInput, now } from "./clock";
 import { decode } from "./codec";
 import { KmsError } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
 import { agentError, codeOf, transportError } from "./status";
 import { type ErrorDetails, ErrorDetailsSchema } from "./v1/frame_pb";
-import { within } from "./wait";
+import { onAbort, within } from "./wait";
 
 const State = grpc.connectivityState;
 const CONNECT_ATTEMPTS_MAX = 3;
@@ -41,8 +41,11 @@ function detailsOf(error: grpc.StatusObject): ErrorDetails | undefined {
   return undefined;
 }
 
-/** The error of a call that was handed to a connection. `isCancelled` means by the application. */
-function errorOf(error: grpc.StatusObject, call: Call, isCancelled: boolean): KmsError {
+/** With `isLost`, the connection failed before the agent had responded. */
+type Failure = { error: KmsError; isLost?: boolean };
+
+/** The failure of a call that was handed to a connection. `isCancelled` means by the application. */
+function failureOf(error: grpc.StatusObject, call: Call, isCancelled: boolean): Failure {
   const { isWrite } = call.method;
   // grpc-js makes up statuses with the agent's codes, which say nothing about a write. The agent's
   // errors are Trailers-Only, so they include the content type.
@@ -51,15 +54,18 @@ function errorOf(error: grpc.StatusObject, call: Call, isCancelled: boolean): Km
     error.metadata.get("content-type")[0] === "application/grpc"
   ) {
     try {
-      return agentError(call, error.code, error.details, detailsOf(error));
+      return { error: agentError(call, error.code, error.details, detailsOf(error)) };
     } catch {
-      return transportError("the error's details do not decode", isWrite);
+      return { error: transportError("the error's details do not decode", isWrite) };
     }
   }
   const code = codeOf(error.code);
   if (code === "DEADLINE_EXCEEDED" || (code === "CANCELLED" && isCancelled))
-    return new KmsError(code, error.details, { maybeExecuted: isWrite });
-  return transportError(error.details, isWrite && error.details !== REFUSED);
+    return { error: new KmsError(code, error.details, { maybeExecuted: isWrite }) };
+  return {
+    error: transportError(error.details, isWrite && error.details !== REFUSED),
+    isLost: true,
+  };
 }
 
 export class GrpcChannel {
@@ -79,11 +85,12 @@ export class GrpcChannel {
     this.client?.close();
   }
 
-  async send(call: Call): Promise<unknown> {
+  /** Rejects if the call was not sent. */
+  async send(call: Call): Promise<{ response: unknown } | Failure> {
     const { method, request, deadline, signal } = call;
     const client = await this.connect(call);
     checkMaySend(call, this.isClosed);
-    return new Promise((succeed, fail) => {
+    return new Promise((resolve) => {
       const cancel = () => stream.cancel();
       const stream = client.makeUnaryRequest(
         `/${method.name}`,
@@ -92,15 +99,15 @@ export class GrpcChannel {
         request,
         { deadline: dateOf(deadline) },
         (error, response) => {
-          signal?.removeEventListener("abort", cancel);
-          if (!error) return succeed(response);
+          unwatch?.();
+          if (!error) return resolve({ response });
           // The status follows, as it was received: grpc-js makes an error of OK without a message.
           stream.once("status", ({ code }) =>
-            fail(errorOf({ ...error, code }, call, signal?.aborted || this.isClosed)),
+            resolve(failureOf({ ...error, code }, call, signal?.aborted || this.isClosed)),
           );
         },
       );
-      signal?.addEventListener("abort", cancel);
+      const unwatch = signal && onAbort(signal, cancel);
     });
   }
 
@@ -119,7 +126,8 @@ export class GrpcChannel {
           channel.watchConnectivityState(State.CONNECTING, dateOf(deadline), done),
         );
         await within(change, deadline - now(), signal);
-        await setImmediate(); // A GOAWAY that came with the agent's SETTINGS is processed first.
+        // A GOAWAY that came with the agent's SETTINGS is processed first.
+        await new Promise<void>(afterInput);
         checkMaySend(call, this.isClosed);
       }
       if (channel.getConnectivityState(false) === State.READY) return client;

@@ -12,7 +12,7 @@ export {
   KmsError,
   LockLostError,
 } from "./errors";
-export type { Jwks } from "./jwks";
+export { type Jwks, type JwksOptions, thumbprint } from "./jwks";
 export type {
   CipherItem,
   CipherOptions,

@@ -14,9 +14,9 @@ import {
   uint64,
 } from "./convert";
 import { KmsError } from "./errors";
-import { type Jwks, jwks } from "./jwks";
+import { type Jwks, type JwksOptions, jwks } from "./jwks";
 import * as keys from "./keys";
-import { checkNames, checkOptions, refuse } from "./options";
+import { checkNames, checkOptions, refuse, refusePromise, warnOnce } from "./options";
 import { Retry } from "./retry";
 import {
   type SchnorrKeyOptions,
@@ -25,7 +25,14 @@ import {
   bytes32,
   schnorrMethods,
 } from "./schnorr";
-import { type SignOptions, type Signer, type Wallet, pin } from "./signer";
+import {
+  type PinnedKey,
+  type SignOptions,
+  type Signer,
+  type Wallet,
+  pin,
+  pinnedKey,
+} from "./signer";
 import { itemError } from "./status";
 import { type UserId, userKey } from "./users";
 import { KeyService, PublicKeyService } from "./v1/keys_pb";
@@ -41,7 +48,7 @@ export interface WalletOptions extends SignerOptions {
 }
 
 export interface UserOptions extends CallOptions {
-  /** Use this user's child of the key. Unlike other options, it is an error if it is undefined. */
+  /** Use this user's child of the key. After connect(), it is an error if it is undefined. */
   user?: UserId;
 }
 
@@ -67,8 +74,8 @@ export interface RotateKeyOptions extends CallOptions {
 }
 
 export interface CipherOptions extends UserOptions {
-  /** Authenticated, but not part of the ciphertext: decryption needs the same bytes. */
-  associatedData?: Data;
+  /** Authenticated, but not part of the ciphertext: decryption needs the same bytes. 42 means "42". */
+  associatedData?: Data | UserId;
 }
 
 export interface DecryptOptions extends CipherOptions {
@@ -82,7 +89,7 @@ export interface DataKeyOptions extends CipherOptions {
 }
 
 export interface PublicKeyOptions extends CallOptions {
-  /** By default the application file's current version, or else the newest. */
+  /** The newest by default. Only getPublicKey defaults to the application file's current version. */
   version?: number;
 }
 
@@ -92,7 +99,7 @@ export interface VerifyMacOptions extends UserOptions {
 }
 
 /** One plaintext of batchEncrypt, or one ciphertext of batchDecrypt or batchRewrap. */
-export type CipherItem = Data | { data: Data; associatedData?: Data };
+export type CipherItem = Data | { data: Data; associatedData?: Data | UserId };
 
 const METHOD = KeyService.method;
 const PAGE_NAMES = 250;
@@ -127,19 +134,93 @@ function explainOldRelease(error: unknown): never {
   );
 }
 
-function cipherEntry(item: CipherItem) {
-  const entry = typeof item === "string" || isUint8Array(item) ? { data: item } : item;
-  checkNames("items", entry, ["data", "associatedData"]);
-  const { data, associatedData = "" } = entry;
-  return { input: bytes("data", data), associatedData: bytes("associatedData", associatedData) };
+function associatedDataOf(options: CipherOptions): Uint8Array {
+  const { associatedData: data = "" } = options;
+  if (options.associatedData === undefined && "associatedData" in options)
+    warnOnce(
+      'associatedData is undefined, so the ciphertext is bound to nothing. Pass an id, or "" if you mean that',
+    );
+  const isInteger = typeof data === "bigint" || Number.isSafeInteger(data);
+  return bytes("associatedData", isInteger ? `${data}` : (data as Data));
 }
 
-/** The base class of Client. */
-export class KeyClient {
-  /** The client is a result of connect(). */
-  protected hasApp = false;
+/** Refuses an undefined user on any client, in the calls that release 0.3.0 lacks. */
+function checkUser(name: string, options: UserOptions): void {
+  if ("user" in options && options.user === undefined) userKey(name, options.user);
+}
 
-  protected constructor(protected readonly channel: Channel) {}
+function cipherEntry(item: CipherItem) {
+  const entry = typeof item === "string" || isUint8Array(item) ? { data: item } : item;
+  refusePromise("items", item);
+  checkNames("items", entry, ["data", "associatedData"]);
+  return { input: bytes("data", entry.data), associatedData: associatedDataOf(entry) };
+}
+
+function keyName(channel: Channel, name: string, options: UserOptions = {}): string {
+  if ("user" in options) {
+    if (channel.hasApp || options.user !== undefined) return userKey(name, options.user);
+    // Programs for 0.3.0, which had neither connect() nor this option, may pass it.
+    warnOnce(
+      "user is undefined, so the call uses the shared key, not a user's. Pass an id, or omit the option",
+    );
+  }
+  if (channel.hasApp && typeof name === "string" && /^[^#]*@/.test(name))
+    refuse(
+      "name: has an @, which would select another key. Pass a user's id to wallet(), or as `user`",
+    );
+  return requestName(name);
+}
+
+function cipherFields(channel: Channel, name: string, options: CipherOptions) {
+  return {
+    name: keyName(channel, name, options),
+    associatedData: associatedDataOf(options),
+  };
+}
+
+function versionFields(channel: Channel, name: string, options: PublicKeyOptions & UserOptions) {
+  const { version = 0 } = options;
+  return { name: keyName(channel, name, options), version: uint32("version", version) };
+}
+
+async function macOf(
+  channel: Channel,
+  name: string,
+  message: Data,
+  version: number,
+  options: UserOptions,
+) {
+  checkUser(name, options);
+  const request = {
+    name: keyName(channel, name, options),
+    version,
+    message: bytes("message", message),
+  };
+  const made = await channel.call(METHOD.computeMac, request, options).catch(explainOldRelease);
+  if (made.mac.length !== MAC_BYTES || (version !== 0 && made.version !== version))
+    throw new KmsError("INTERNAL", "the node's MAC has the wrong length or version");
+  return made.mac;
+}
+
+function signerOf(kms: KeyClient, name: string, pinned: PinnedKey): Signer & SchnorrMethods {
+  return Object.assign(
+    pin(pinned, (data, call) => kms.sign(name, data, call)),
+    schnorrMethods(pinned, {
+      getKey: (call) => kms.getSchnorrKey(name, call),
+      sign: (digest, call) => kms.signSchnorr(name, digest, call),
+    }),
+  );
+}
+
+function walletOf(signer: Signer & SchnorrMethods): Wallet {
+  return Object.assign(signer, { address: signer.publicKey.address });
+}
+
+/** The base class of Client. A new private member could collide with one of an application's subclass. */
+export class KeyClient {
+  protected constructor(protected readonly channel: Channel) {
+    channel.belongTo(this);
+  }
 
   /**
    * Creates a named key. Succeeds if it exists with the same type and `public`, so call it at every
@@ -152,7 +233,7 @@ export class KeyClient {
   ): Promise<keys.CreatedKey> {
     checkOptions(options, "public", "expectedPublicKey", "generation");
     const request = {
-      name: this.keyName(name),
+      name: keyName(this.channel, name),
       type: choice("type", keys.KEY_TYPES, type),
       isPublic: flag("public", options.public),
       expectedPublicKey: expectedKey(options),
@@ -165,7 +246,7 @@ export class KeyClient {
   /** Returns a named key's type and versions, or throws NOT_FOUND. */
   async describeKey(name: string, options: CallOptions = {}): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: this.keyName(name) };
+    const request = { name: keyName(this.channel, name) };
     return keys.keyInfoOf((await this.channel.call(METHOD.describeKey, request, options)).key);
   }
 
@@ -186,7 +267,7 @@ export class KeyClient {
     checkOptions(options, "fromVersion", "generation", "confirmReuse");
     const { fromVersion = 0 } = options;
     const request = {
-      name: this.keyName(name),
+      name: keyName(this.channel, name),
       fromVersion: uint32("fromVersion", fromVersion),
       confirmReuse: flag("confirmReuse", options.confirmReuse),
       optionalGeneration: optionalGeneration(options),
@@ -201,14 +282,15 @@ export class KeyClient {
     options: CallOptions = {},
   ): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: this.keyName(name), version: uint32("version", version) };
-    return keys.keyInfoOf((await this.channel.call(METHOD.disableKey, request, options)).key);
+    const request = { name: keyName(this.channel, name), version: uint32("version", version) };
+    const disabled = this.channel.call(METHOD.disableKey, request, options);
+    return keys.keyInfoOf((await disabled.finally(() => this.channel.forgetWallets())).key);
   }
 
   /** Encrypts up to 1 MiB with the current version of an xaes-256-gcm key. */
   async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Bytes> {
     checkOptions(options, "user", "associatedData");
-    const request = Object.assign(this.cipherFields(name, options), {
+    const request = Object.assign(cipherFields(this.channel, name, options), {
       plaintext: bytes("plaintext", plaintext),
     });
     return own((await this.channel.call(METHOD.encrypt, request, options)).ciphertext);
@@ -218,8 +300,8 @@ export class KeyClient {
   async decrypt(name: string, ciphertext: Data, options: DecryptOptions = {}): Promise<Bytes> {
     checkOptions(options, "user", "associatedData", "version");
     const request = {
-      ...this.cipherFields(name, options),
-      ...this.versionFields(name, options),
+      ...cipherFields(this.channel, name, options),
+      ...versionFields(this.channel, name, options),
       ciphertext: bytes("ciphertext", ciphertext),
     };
     return own((await this.channel.call(METHOD.decrypt, request, options)).plaintext);
@@ -229,7 +311,7 @@ export class KeyClient {
   async rewrap(name: string, ciphertext: Uint8Array, options: CipherOptions = {}): Promise<Bytes> {
     checkOptions(options, "user", "associatedData");
     const request = {
-      ...this.cipherFields(name, options),
+      ...cipherFields(this.channel, name, options),
       ciphertext: bytes("ciphertext", ciphertext),
     };
     return own((await this.channel.call(METHOD.rewrap, request, options)).ciphertext);
@@ -240,7 +322,7 @@ export class KeyClient {
     checkOptions(options, "user", "associatedData", "length");
     const { length = 32 } = options;
     if (uint32("length", length) === 0) refuse("length: must be 16 to 1024 bytes");
-    const request = { ...this.cipherFields(name, options), length };
+    const request = { ...cipherFields(this.channel, name, options), length };
     const made = await this.channel.call(METHOD.generateDataKey, request, options);
     const visible = { ciphertext: own(made.ciphertext), version: made.version };
     return keys.withHidden(visible, "plaintext", made.plaintext);
@@ -269,7 +351,7 @@ export class KeyClient {
   ): Promise<keys.Signature> {
     checkOptions(options, "user", "version", "isDigest");
     const isDigest = flag("isDigest", options.isDigest);
-    const request = Object.assign(this.versionFields(name, options), {
+    const request = Object.assign(versionFields(this.channel, name, options), {
       input: bytes("data", data),
       isDigest,
     });
@@ -292,9 +374,14 @@ export class KeyClient {
     options: SchnorrOptions & UserOptions = {},
   ): Promise<keys.SchnorrSignature> {
     checkOptions(options, "user", "version", "taproot", "scriptRoot");
-    const request = Object.assign(this.versionFields(name, options), tweakFields(options), {
-      digest: bytes32("digest", digest),
-    });
+    checkUser(name, options);
+    const request = Object.assign(
+      versionFields(this.channel, name, options),
+      tweakFields(options),
+      {
+        digest: bytes32("digest", digest),
+      },
+    );
     const signed = await this.channel
       .call(METHOD.signSchnorr, request, options)
       .catch(explainOldRelease);
@@ -312,9 +399,10 @@ export class KeyClient {
     options: SchnorrKeyOptions & UserOptions = {},
   ): Promise<keys.SchnorrKey> {
     checkOptions(options, "user", "version", "taproot", "scriptRoot", "network");
+    checkUser(name, options);
     const { network = "mainnet" } = options;
     const request = {
-      ...this.versionFields(name, options),
+      ...versionFields(this.channel, name, options),
       ...tweakFields(options),
       network: choice("network", keys.NETWORKS, network),
     };
@@ -337,7 +425,7 @@ export class KeyClient {
    */
   async computeMac(name: string, message: Data, options: UserOptions = {}): Promise<Bytes> {
     checkOptions(options, "user");
-    return own(await this.mac(name, message, 0, options));
+    return own(await macOf(this.channel, name, message, 0, options));
   }
 
   /**
@@ -353,7 +441,9 @@ export class KeyClient {
     checkOptions(options, "user");
     if (uint32("version", version) === 0)
       refuse("version: a bare MAC needs a version of 1 or more");
-    return own((await this.mac(name, message, version, options)).subarray(-BARE_MAC_BYTES));
+    return own(
+      (await macOf(this.channel, name, message, version, options)).subarray(-BARE_MAC_BYTES),
+    );
   }
 
   /**
@@ -367,8 +457,10 @@ export class KeyClient {
     options: VerifyMacOptions = {},
   ): Promise<void> {
     checkOptions(options, "user", "version");
+    checkUser(name, options);
+    refusePromise("mac", mac);
     if (!isUint8Array(mac)) refuse("mac: must be a Uint8Array; decode hex or base64 first");
-    const request = Object.assign(this.versionFields(name, options), {
+    const request = Object.assign(versionFields(this.channel, name, options), {
       message: bytes("message", message),
       mac,
     });
@@ -383,34 +475,46 @@ export class KeyClient {
   /** Returns the signer of one user's key. It needs a client from connect(). */
   async wallet(name: string, user: UserId, options: WalletOptions = {}): Promise<Wallet> {
     checkOptions(options, "version", "expectedPublicKey");
-    if (!this.hasApp)
+    if (!this.channel.hasApp)
       throw new KmsError("FAILED_PRECONDITION", "wallet() needs a client from connect()");
-    const { version, ...rest } = options;
-    const signer = await this.signer(userKey(name, user), version, rest);
-    return { ...signer, address: signer.publicKey.address };
+    const { version = 0, signal, timeoutMs = 1 } = options;
+    const child = userKey(name, user);
+    const cache = !signal?.aborted && timeoutMs > 0 ? this.channel.wallets : undefined;
+    const known = cache?.find(child, uint32("version", version), expectedKey(options));
+    if (known) return walletOf(signerOf(this, child, known));
+    try {
+      const { version: _, ...rest } = options;
+      const signer = await this.signer(child, version, rest);
+      cache?.add(child, version, signer.publicKey);
+      return walletOf(signer);
+    } catch (error) {
+      cache?.doubt(child, version);
+      throw error;
+    }
   }
 
   /**
    * Pins a version of a signing key, and its public key. After connect(), the default is the
-   * application file's current version. Other clients need a version, and 0 pins the newest.
+   * application file's current version. Other clients need a version, and 0 pins the newest. The
+   * second argument is the version, or options as for wallet.
    */
   async signer(
     name: string,
-    version: number | undefined = this.hasApp ? 0 : undefined,
+    version?: number | WalletOptions,
     options: SignerOptions = {},
   ): Promise<Signer & SchnorrMethods> {
     checkOptions(options, "expectedPublicKey");
-    const expected = expectedKey(options);
-    const { timeoutMs, signal } = options;
-    const wanted = { version: uint32("version", version), timeoutMs, signal };
-    const key = await this.getPublicKey(name, wanted);
-    return {
-      ...pin(key, expected, (data, call) => this.sign(name, data, call)),
-      ...schnorrMethods(key, {
-        getKey: (call) => this.getSchnorrKey(name, call),
-        sign: (digest, call) => this.signSchnorr(name, digest, call),
-      }),
-    };
+    const given = typeof version === "object" && version !== null ? version : { version };
+    checkOptions<WalletOptions>(given, "version", "expectedPublicKey");
+    const all = { ...options, ...given };
+    const expected = expectedKey(all);
+    const { version: wanted = this.channel.hasApp ? 0 : undefined, timeoutMs, signal } = all;
+    const key = await this.getPublicKey(name, {
+      version: uint32("version", wanted),
+      timeoutMs,
+      signal,
+    });
+    return signerOf(this, name, pinnedKey(key, expected));
   }
 
   /** Returns a public key of this application, with the cluster's statement. */
@@ -419,24 +523,30 @@ export class KeyClient {
     options: PublicKeyOptions & UserOptions = {},
   ): Promise<keys.PublicKey> {
     checkOptions(options, "user", "version");
-    const request = this.versionFields(name, options);
+    const request = versionFields(this.channel, name, options);
     return keys.publicKeyOf(await this.channel.call(METHOD.getPublicKey, request, options));
   }
 
   /** Returns the JSON Web Key Set of a signing key's enabled versions, oldest first. */
-  async jwks(name: string, options: CallOptions = {}): Promise<Jwks> {
-    checkOptions(options);
-    return jwks(this, name, this.retry(options));
+  async jwks(name: string, options: JwksOptions = {}): Promise<Jwks> {
+    checkOptions(options, "kid");
+    return jwks(this, name, options.kid ?? "version", this.retry(options));
   }
 
-  /** As getPublicKey, for any application. Throws NOT_FOUND unless the key was created as public. */
+  /**
+   * As getPublicKey, for any application. Throws NOT_FOUND unless the key was created as public. The
+   * default version is the newest, whatever an application file says.
+   */
   async getPublishedKey(
     appId: bigint | number,
     name: string,
     options: PublicKeyOptions = {},
   ): Promise<keys.PublicKey> {
     checkOptions(options, "version");
-    const request = { appId: uint64("appId", appId), ...this.versionFields(name, options) };
+    const request = {
+      appId: uint64("appId", appId),
+      ...versionFields(this.channel, name, options),
+    };
     const method = PublicKeyService.method.getPublishedKey;
     return keys.publicKeyOf(await this.channel.call(method, request, options));
   }
@@ -444,7 +554,7 @@ export class KeyClient {
   /** Returns a secret that the application's owner or a delegate has stored, or throws NOT_FOUND. */
   async getSecret(name: string, options: CallOptions = {}): Promise<keys.Secret> {
     checkOptions(options);
-    const request = { name: this.keyName(name) };
+    const request = { name: keyName(this.channel, name) };
     const { secret, value } = await this.channel.call(METHOD.getSecret, request, options);
     return keys.withHidden(keys.secretInfoOf(secret), "value", value);
   }
@@ -465,42 +575,6 @@ export class KeyClient {
     return new Retry(timeoutMs, signal);
   }
 
-  private keyName(name: string, options: UserOptions = {}): string {
-    if ("user" in options) return userKey(name, options.user);
-    if (this.hasApp && typeof name === "string" && /^[^#]*@/.test(name))
-      refuse(
-        "name: has an @, which would select another key. Pass a user's id to wallet(), or as `user`",
-      );
-    return requestName(name);
-  }
-
-  private cipherFields(name: string, options: CipherOptions) {
-    const { associatedData = "" } = options;
-    return {
-      name: this.keyName(name, options),
-      associatedData: bytes("associatedData", associatedData),
-    };
-  }
-
-  private versionFields(name: string, options: PublicKeyOptions & UserOptions) {
-    const { version = 0 } = options;
-    return { name: this.keyName(name, options), version: uint32("version", version) };
-  }
-
-  private async mac(name: string, message: Data, version: number, options: UserOptions) {
-    const request = {
-      name: this.keyName(name, options),
-      version,
-      message: bytes("message", message),
-    };
-    const made = await this.channel
-      .call(METHOD.computeMac, request, options)
-      .catch(explainOldRelease);
-    if (made.mac.length !== MAC_BYTES || (version !== 0 && made.version !== version))
-      throw new KmsError("INTERNAL", "the node's MAC has the wrong length or version");
-    return made.mac;
-  }
-
   private async batchCipher(
     method: typeof METHOD.batchEncrypt,
     name: string,
@@ -508,8 +582,9 @@ export class KeyClient {
     options: UserOptions,
   ): Promise<(Bytes | KmsError)[]> {
     checkOptions(options, "user");
+    refusePromise("items", items);
     if (!Array.isArray(items)) refuse("items: must be an array");
-    const request = { name: this.keyName(name, options), entries: items.map(cipherEntry) };
+    const request = { name: keyName(this.channel, name, options), entries: items.map(cipherEntry) };
     const response = await this.channel.call(method, request, options);
     return response.items.map((item) => itemError(item) ?? own(item.output));
   }

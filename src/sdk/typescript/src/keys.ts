@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The results of calls with named keys and secrets.
 import { type Bytes, hex, isUint8Array, own } from "./convert";
-import { refuse } from "./options";
+import { refuse, refusePromise } from "./options";
 import { withStatement } from "./public_key";
 import * as pb from "./v1/keys_pb";
 
@@ -97,7 +97,7 @@ export interface PublicKey {
   signature: Bytes;
   pem: string;
   jwk: Jwk;
-  /** The Ethereum address of a secp256k1 key, the recipient of an age key, otherwise empty. */
+  /** Ethereum's address for secp256k1, Solana's for ed25519, the recipient for age, otherwise empty. */
   address: string;
   /** The signed statement as JSON. Anybody can check it with "novakms/statement". */
   statement: string;
@@ -121,6 +121,7 @@ export interface Secret extends SecretInfo {
 
 /** Returns the key version that a ciphertext names, without a call. Only decryption proves it. */
 export function ciphertextVersion(ciphertext: Uint8Array): number {
+  refusePromise("ciphertext", ciphertext);
   if (!isUint8Array(ciphertext) || ciphertext.length < CIPHERTEXT_BYTES_MIN || ciphertext[0] !== 1)
     refuse("ciphertext: must be a result of encrypt, rewrap or generateDataKey");
   return new DataView(ciphertext.buffer, ciphertext.byteOffset).getUint32(5);

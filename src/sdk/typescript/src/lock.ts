@@ -5,15 +5,17 @@
 // acquisition or renewal has its own N, so orSame recognizes exactly that write, and a write with an
 // unknown outcome can be retried. Deletes name a version, so they cannot remove another holder's lock.
 import { randomBytes } from "node:crypto";
+import { performance } from "node:perf_hooks"; // Fake clocks replace the global.
 import type { CallOptions } from "./channel";
 import type { Client, PutIfOptions, Versioned } from "./client";
+import { type Timer, startTimer } from "./clock";
 import type { Version } from "./conditions";
 import { flag } from "./convert";
 import { ConditionFailedError, KmsError, LockLostError } from "./errors";
 import { checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
 import { KeyTurns, Turns } from "./turns";
-import { TIMER_MS_MAX, within } from "./wait";
+import { onAbort, within } from "./wait";
 
 export interface LockOptions extends CallOptions {
   /** The lock expires after this time unless it is renewed. Must be above maxClockSkewMs. */
@@ -75,12 +77,14 @@ async function withGrace<T>(
   const result = write({ timeoutMs: timeoutMs + GRACE_MS_MAX, signal: delayed.signal });
   const finished = result.catch(() => {});
   const cancel = () => within(finished, GRACE_MS_MAX).then(() => delayed.abort());
-  signal?.addEventListener("abort", cancel);
-  return result.finally(() => signal?.removeEventListener("abort", cancel));
+  const unwatch = signal && onAbort(signal, cancel);
+  return result.finally(unwatch);
 }
 
-function background(action: () => void, ms: number): NodeJS.Timeout {
-  return setTimeout(action, Math.min(Math.max(ms, 0), TIMER_MS_MAX)).unref();
+function background(action: () => void, ms: number): Timer {
+  const timer = startTimer(action, ms);
+  timer.handle.unref();
+  return timer;
 }
 
 /** Sends the calls of one client's locks. */
@@ -144,8 +148,8 @@ export class Lease implements Lock {
   private readonly keepAlive: boolean;
   /** The holder wants to be told of a loss. Otherwise it may still renew after the lease has run out. */
   private isWatched: boolean;
-  private expiryTimer?: NodeJS.Timeout;
-  private renewalTimer?: NodeJS.Timeout;
+  private expiryTimer?: Timer;
+  private renewalTimer?: Timer;
 
   constructor(
     private readonly calls: LockCalls,
@@ -220,8 +224,8 @@ export class Lease implements Lock {
     const retry = this.retryOf({ timeoutMs: options.timeoutMs });
     this.watch();
     this.isReleased = true;
-    clearTimeout(this.expiryTimer);
-    clearTimeout(this.renewalTimer);
+    this.expiryTimer?.stop();
+    this.renewalTimer?.stop();
     await this.releases.run(retry.call(), async () => {
       if (this.isRemoved) return;
       const timeoutMs = Math.min(retry.call().timeoutMs / 2, GRACE_MS_MAX);
@@ -243,7 +247,7 @@ export class Lease implements Lock {
   /** Reports a loss now, or checks again when the lease is about to run out. */
   private watch(): void {
     if (!this.isWatched || this.isReleased) return;
-    clearTimeout(this.expiryTimer);
+    this.expiryTimer?.stop();
     const leftMs = this.remainingMs - Math.min(this.durationMs / 20, NOTICE_MS_MAX);
     if (leftMs > 0) this.expiryTimer = background(() => this.watch(), leftMs);
     else this.loss.abort(new LockLostError(LOST));

@@ -7,6 +7,23 @@ export function refuse(message: string): never {
   throw new KmsError("INVALID_ARGUMENT", message);
 }
 
+const WARNED = new Set<string>();
+
+/** For a likely mistake that a release has accepted. The message must be a constant. */
+export function warnOnce(message: string): void {
+  if (WARNED.has(message)) return;
+  WARNED.add(message);
+  if (typeof globalThis.process?.emitWarning === "function")
+    process.emitWarning(message, "NovaKmsWarning");
+  else console.warn(message); // In a browser.
+}
+
+/** Names a missing `await`, which would otherwise be reported as a wrong type. */
+export function refusePromise(what: string, value: unknown): void {
+  if (typeof (value as { then?: unknown })?.then === "function")
+    refuse(`${what}: is a promise; await it first`);
+}
+
 /** Throws unless `given` is an object without other properties. Undefined counts as absent. */
 export function checkNames<T extends object>(
   what: string,

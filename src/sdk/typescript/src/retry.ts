@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The deadline of an operation that consists of several calls, and the backoff between its attempts.
-import { setTimeout } from "node:timers/promises";
+import { performance } from "node:perf_hooks"; // Fake clocks replace the global.
 import type { CallOptions } from "./channel";
 import { KmsError } from "./errors";
+import { within } from "./wait";
 
 const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 500;
@@ -50,9 +51,8 @@ export class Retry {
     if (availableMs <= error.retryAfterMs) throw error;
     const ms = Math.min(error.retryAfterMs + Math.random() * this.backoffMs, availableMs);
     this.backoffMs = Math.min(2 * this.backoffMs, BACKOFF_MS_MAX);
-    try {
-      await setTimeout(ms, undefined, { signal: this.signal });
-    } catch {
+    await within(new Promise(() => {}), ms, this.signal);
+    if (this.signal?.aborted) {
       const { maybeExecuted } = error;
       throw new KmsError("CANCELLED", "the call was cancelled between attempts", { maybeExecuted });
     }

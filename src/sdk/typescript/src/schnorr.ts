@@ -5,8 +5,9 @@ import { createHash } from "node:crypto";
 import type { CallOptions } from "./channel";
 import { type Bytes, isUint8Array, own } from "./convert";
 import { KmsError, keyChanged } from "./errors";
-import type { BitcoinNetwork, PublicKey, SchnorrKey, SchnorrSignature } from "./keys";
+import type { BitcoinNetwork, SchnorrKey, SchnorrSignature } from "./keys";
 import { checkOptions, refuse } from "./options";
+import type { PinnedKey } from "./signer";
 
 export interface TaprootOptions extends CallOptions {
   /** The Merkle root of the output's scripts, 32 bytes. Omit it for an output without scripts (BIP 86). */
@@ -129,9 +130,8 @@ function nostrSigner(signer: SchnorrSigner): NostrSigner {
   };
 }
 
-export function schnorrMethods(key: PublicKey, calls: SchnorrCalls): SchnorrMethods {
+export function schnorrMethods({ key, raw }: PinnedKey, calls: SchnorrCalls): SchnorrMethods {
   const { version } = key;
-  const raw = own(key.raw);
 
   function internalKey(): Bytes {
     if (key.type === "secp256k1") return own(raw.subarray(1, 1 + KEY_BYTES));

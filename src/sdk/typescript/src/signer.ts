@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Signers: one version of a named key, whose public key is checked with every signature.
 import type { CallOptions } from "./channel";
-import { type Bytes, type Data, own } from "./convert";
+import { type Bytes, type Data, hex, own } from "./convert";
 import { KmsError, keyChanged } from "./errors";
 import type { KeyType, PublicKey, Signature } from "./keys";
-import { checkOptions, refuse } from "./options";
+import { checkOptions, refuse, refusePromise } from "./options";
 import type { SchnorrMethods } from "./schnorr";
 
 export interface SignerSignOptions extends CallOptions {
@@ -29,7 +29,7 @@ export interface Signer {
 
 /** The result of Client.wallet. Pass it to kmsAccount for viem, or to KmsSigner for ethers. */
 export interface Wallet extends Signer, SchnorrMethods {
-  /** The Ethereum address of a secp256k1 key, otherwise empty. */
+  /** The Ethereum address of a secp256k1 key, the Solana address of an ed25519 key, otherwise empty. */
   readonly address: string;
 }
 
@@ -50,17 +50,26 @@ export function schemeOf({ name, type }: { name: string; type: KeyType }): Schem
   throw new KmsError("FAILED_PRECONDITION", message);
 }
 
+/** A frozen key that can sign, with a copy of its bytes that the application cannot change. */
+export interface PinnedKey {
+  readonly key: Readonly<PublicKey>;
+  readonly raw: Bytes;
+}
+
+export function pinnedKey(key: PublicKey, expected?: Uint8Array): PinnedKey {
+  schemeOf(key);
+  if (expected && !key.raw.equals(expected)) throw keyChanged(key);
+  return { key: Object.freeze(key), raw: own(key.raw) };
+}
+
 export function pin(
-  key: PublicKey,
-  expected: Uint8Array | undefined,
+  { key, raw }: PinnedKey,
   sign: (data: Data, options: SignOptions) => Promise<Signature>,
 ): Signer {
   const { version, type } = key;
-  const raw = own(key.raw);
   const { signatureBytes } = schemeOf(key);
-  if (expected && !raw.equals(expected)) throw keyChanged(key);
   return {
-    publicKey: Object.freeze(key),
+    publicKey: key,
     kid: `${version}`,
     async sign(data, options = {}) {
       checkOptions(options, "isDigest");
@@ -74,7 +83,23 @@ export function pin(
   };
 }
 
-export function checkEthereumSigner(signer: Signer): void {
-  if (signer?.publicKey?.type !== "secp256k1")
-    refuse("signer: an Ethereum account needs a key of the type secp256k1");
+type Hex = `0x${string}`;
+
+// Hashing the key again would cost more than the rest of opening a known wallet.
+const ACCOUNTS = new WeakMap<object, { publicKey: Hex; address: Hex }>();
+
+/** Checks an Ethereum adapter's argument. `addressOf` is its library's function. */
+export function ethereumAccountOf(signer: Signer, addressOf: (publicKey: Hex) => string) {
+  refusePromise("signer", signer);
+  const key = signer?.publicKey;
+  if (!key?.type) refuse("signer: must be the result of wallet() or signer()");
+  if (key.type !== "secp256k1")
+    refuse(`signer: an Ethereum account needs a key of the type secp256k1, not ${key.type}`);
+  let account = ACCOUNTS.get(key);
+  if (!account) {
+    const publicKey = hex(key.raw);
+    account = { publicKey, address: addressOf(publicKey) as Hex };
+    ACCOUNTS.set(key, account);
+  }
+  return account;
 }

@@ -4,6 +4,7 @@
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
 import { concatBytes, hexToBytes } from "@noble/hashes/utils";
+import { AppFile } from "./app_file";
 import {
   type Bytes,
   type Data,
@@ -16,16 +17,30 @@ import {
   uint64,
 } from "./convert";
 import type { Jwk, PublicKey } from "./keys";
-import { checkNames, refuse } from "./options";
+import { checkNames, refuse, warnOnce } from "./options";
 import { withStatement } from "./public_key";
+import { type UserId, isOfAnId, userKey } from "./users";
 
 export interface Expected {
   /**
-   * The address of the cluster's statement signer, or the signer of each accepted generation. Never take
-   * it from the statement's sender.
+   * The address of the cluster's statement signer, or the signer of each accepted generation, as an
+   * object or as "0=0x...,1=0x...". Never take it from the statement's sender.
    */
   signer: string | Readonly<Record<number, string>>;
   appId: bigint | number;
+  name: string;
+  /** The statement must be for this user's child of the key. */
+  user?: UserId;
+  /** By default the application file's current version, or else any. */
+  version?: number;
+}
+
+export interface ExpectedOfApp extends Partial<Expected> {
+  /**
+   * An application file's content. It must declare the key, and supplies the defaults of signer and
+   * appId. Never take it from the statement's sender.
+   */
+  app: Data;
   name: string;
 }
 
@@ -50,19 +65,52 @@ const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a14
  * Otherwise throws INVALID_ARGUMENT. The result's pem, jwk and address are computed from the signed key.
  * In a browser, its raw and signature are plain Uint8Arrays.
  */
-export function verifyStatement(statement: Data, expected: Expected): PublicKey {
-  checkNames("expected", expected, ["signer", "appId", "name"]);
-  const appId = uint64("appId", expected.appId);
-  const name = checkedName(expected.name);
+export function verifyStatement(statement: Data, expected: Expected | ExpectedOfApp): PublicKey {
+  checkNames<Partial<ExpectedOfApp>>("expected", expected, [
+    "signer",
+    "appId",
+    "name",
+    "user",
+    "version",
+    "app",
+  ]);
+  const { app, user, signer, version = 0 }: Partial<ExpectedOfApp> = expected;
+  const file = app === undefined ? undefined : new AppFile(bytes("app", app));
+  const appId = uint64("appId", expected.appId ?? file?.appId());
+  const name = user === undefined ? checkedName(expected.name) : userKey(expected.name, user);
+  if (user === undefined && "user" in expected)
+    warnOnce(
+      "user is undefined, so the statement must be for the shared key. Pass an id, or omit the option",
+    );
   const key = parse(bytes("statement", statement));
-  const { signer } = expected;
-  const pinned = typeof signer === "string" ? signer : signer?.[key.generation];
+  const pinned =
+    file && signer === undefined ? file.signer(key.generation) : pinOf(signer, key.generation);
   if (pinned === undefined) refuse(`signer: none is pinned for generation ${key.generation}`);
   if (recover(key) !== hex(fromHex("signer", pinned, 20)))
     refuse(`statement: it was altered, or not signed by ${pinned}`);
   if (key.appId !== appId || key.name !== name)
     refuse(`statement: it is not for the key "${name}" of app ${appId}`);
+  if (uint32("version", version) !== 0 && version !== key.version)
+    refuse(`statement: it is for version ${key.version}, not ${version}`);
+  file?.check(key, version === 0);
+  if (!isOfAnId(name))
+    warnOnce(
+      "name: no user id yields this context, so wallet() never opens this key. Pass the id as `user`",
+    );
   return key;
+}
+
+function pinOf(signer: Expected["signer"] | undefined, generation: number): string | undefined {
+  if (typeof signer !== "string") return signer?.[generation];
+  if (!signer.includes("=")) return signer;
+  const pins = new Map<number, string | undefined>();
+  for (const text of signer.split(",")) {
+    const pin = /^(\d{1,10})=(0x[0-9a-fA-F]{40})$/.exec(text);
+    if (!pin || pins.has(Number(pin[1])))
+      refuse("signer: a list must be like 0=0x...,1=0x..., with each generation once");
+    pins.set(Number(pin[1]), pin[2]);
+  }
+  return pins.get(generation);
 }
 
 function fromHex(what: string, text: unknown, length: number): Bytes {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A first-in, first-out queue of operations, of which a limited number run at a time.
 import type { CallOptions } from "./channel";
+import { type Timer, startTimer } from "./clock";
 import { KmsError } from "./errors";
 import { within } from "./wait";
 
@@ -39,17 +40,17 @@ export class Turns {
         if (++count === this.width) return next();
       }
     };
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     try {
       if (this.queue.add(start).size > this.width && !(await within(turn, timeoutMs, signal))) {
         const when = `while it waited behind ${this.others}`;
         if (signal?.aborted) throw new KmsError("CANCELLED", `the call was cancelled ${when}`);
         throw new KmsError("DEADLINE_EXCEEDED", `the call timed out ${when}`);
       }
-      if (this.turnMsMax) timer = setTimeout(leave, this.turnMsMax);
+      if (this.turnMsMax) timer = startTimer(leave, this.turnMsMax);
       return await operation();
     } finally {
-      clearTimeout(timer);
+      timer?.stop();
       leave();
     }
   }

@@ -12,7 +12,7 @@ import {
 } from "viem/utils";
 import { hex } from "./convert.js";
 import { checkNames } from "./options.js";
-import { type Signer, checkEthereumSigner } from "./signer.js";
+import { type Signer, ethereumAccountOf } from "./signer.js";
 
 /** Its `source` is "novakms". It also fits where viem asks for a PrivateKeyAccount. */
 // biome-ignore lint/suspicious/noExplicitAny: the source must fit both "novakms" and "privateKey".
@@ -24,9 +24,8 @@ export function kmsAccount(
   signer: Signer,
   options: { nonceManager?: NonceManager } = {},
 ): KmsAccount {
-  checkEthereumSigner(signer);
+  const { publicKey, address } = ethereumAccountOf(signer, publicKeyToAddress);
   checkNames("options", options, ["nonceManager"]);
-  const publicKey = hex(signer.publicKey.raw);
 
   async function signParts(hash: Hex) {
     const signature = await signer.sign(hexToBytes(hash));
@@ -43,7 +42,7 @@ export function kmsAccount(
   return {
     type: "local",
     source: "novakms",
-    address: publicKeyToAddress(publicKey),
+    address,
     publicKey,
     nonceManager: options.nonceManager,
     sign: ({ hash }) => sign(hash),

@@ -1,8 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 // Bounded waits.
+import { startTimer } from "./clock";
 
-/** Node.js fires a longer timer immediately. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
+const WATCHES = new WeakMap<AbortSignal, { actions: Set<() => void>; listener(): void }>();
+
+/**
+ * Runs the action when the signal aborts, and returns a function that stops watching. All actions
+ * share one listener, because Node.js takes more than ten for a leak.
+ */
+export function onAbort(signal: AbortSignal, action: () => void): () => void {
+  const watch = WATCHES.get(signal) ?? newWatch(signal);
+  if (watch.actions.add(action).size === 1) signal.addEventListener("abort", watch.listener);
+  return () => {
+    watch.actions.delete(action);
+    if (watch.actions.size === 0) signal.removeEventListener("abort", watch.listener);
+  };
+}
+
+function newWatch(signal: AbortSignal) {
+  const actions = new Set<() => void>();
+  const listener = () => {
+    for (const action of actions) action();
+  };
+  WATCHES.set(signal, { actions, listener });
+  return { actions, listener };
+}
 
 /** Resolves as the promise does, or to undefined after `ms` or at the signal. It must not reject. */
 export function within<T>(
@@ -13,13 +35,13 @@ export function within<T>(
   return new Promise((succeed) => {
     if (signal?.aborted) return succeed(undefined);
     const done = (result?: T) => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", stop);
+      timer.stop();
+      unwatch?.();
       succeed(result);
     };
     const stop = () => done();
-    const timer = setTimeout(stop, Math.min(Math.max(ms, 0), TIMER_MS_MAX));
-    signal?.addEventListener("abort", stop);
+    const timer = startTimer(stop, ms);
+    const unwatch = signal && onAbort(signal, stop);
     promise.then(done);
   });
 }

@@ -6,6 +6,7 @@ import * as fs from "node:fs";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
+import * as timers from "node:timers";
 import { Client, connect } from "novakms";
 
 export interface DevKmsOptions {
@@ -83,6 +84,8 @@ function supervise(dir: string, options: DevKmsOptions): ChildProcess {
     fs.closeSync(log);
   }
 }
+
+const { setTimeout, clearTimeout } = timers; // A test may replace them with a fake clock's.
 
 function readSocket(child: ChildProcess, timeoutMs: number): Promise<string> {
   let timer: NodeJS.Timeout;

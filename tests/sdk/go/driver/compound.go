@@ -28,6 +28,9 @@ func (c *compound) obey(ctx context.Context, o order) (result object, err error)
 			return nil, err
 		}
 		return object{"jwks": set, "kid": must(c.kms.Signer(ctx, o.Name, novakms.Newest, nil)).KID()}, nil
+	case "Thumbprints":
+		return object{"jwks": must(c.kms.JWKS(ctx, o.Name)).WithThumbprints(),
+			"kid": must(c.kms.GetPublicKey(ctx, o.Name, novakms.Newest)).Thumbprint()}, nil
 	case "Hold":
 		called := make(chan struct{})
 		c.lock = must(c.kms.Acquire(ctx, o.Key, span(o.TTLMs),

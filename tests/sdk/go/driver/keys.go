@@ -26,6 +26,8 @@ type arguments struct {
 	ChainID                                                          int64
 	Expected, Data                                                   []byte
 	Signers                                                          map[uint32]string
+	User                                                             any
+	App                                                              *string
 	IsDigest                                                         bool
 	TypedData                                                        json.RawMessage
 }
@@ -62,8 +64,15 @@ func (k *keys) obey(ctx context.Context, o order) (_ object, err error) {
 		return k.schnorrOrder(ctx, o)
 	case "VerifyStatement":
 		a := read()
-		return publicKey(statement.Verify([]byte(a.Statement),
-			statement.Expected{Signer: a.Signer, Signers: a.Signers, AppID: a.AppID, Name: a.Name}))
+		expected := statement.Expected{Signer: a.Signer, Signers: a.Signers, AppID: a.AppID, Name: a.Name,
+			User: a.User, Version: a.Version}
+		if number, ok := a.User.(float64); ok {
+			expected.User = int64(number)
+		}
+		if a.App != nil {
+			expected.App = []byte(*a.App)
+		}
+		return publicKey(statement.Verify([]byte(a.Statement), expected))
 	case "Ethereum":
 		return ethereum(ctx, k.signer, read())
 	case "CryptoSigner":

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,7 +203,7 @@ func TestCloseEndsAllCallsAndGoroutines(t *testing.T) {
 	}
 }
 
-// The real agent is made to choose gRPC for the first pings, which reach it as silence.
+// The first pings get HTTP/2's SETTINGS, as late pings do from an agent of 0.4.0.
 func TestLatePingsDoNotMakeAnAgentOldForGood(t *testing.T) {
 	t.Parallel()
 	m, framed := newMockAgent(t), make(chan struct{}, 100)
@@ -213,13 +214,14 @@ func TestLatePingsDoNotMakeAnAgentOldForGood(t *testing.T) {
 				return
 			}
 			agent := must(net.Dial("unix", os.Getenv("NOVAKMS_SOCKET")))
-			go func() { io.Copy(client, agent); client.Close() }()
 			go func(isLate bool) {
 				defer agent.Close()
 				if isLate {
+					client.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0})
 					io.Copy(io.Discard, client)
 					return
 				}
+				go func() { io.Copy(client, agent); client.Close() }()
 				for chunk := make([]byte, 4096); ; {
 					count, err := client.Read(chunk)
 					if err != nil {
@@ -239,4 +241,48 @@ func TestLatePingsDoNotMakeAnAgentOldForGood(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond) // The interval of polling.
 	}
+}
+
+func TestAForgottenClientReleasesItsConnection(t *testing.T) {
+	m := newMockAgent(t)
+	ctx, cancel := context.WithCancel(m.ctx)
+	result := mockAgent{kms: must(novakms.NewAt(m.Addr().String()))}.put(ctx, "k", 0)
+	conn := m.accept()
+	conn.read(nil)
+	cancel() // No response ends the client's read.
+	<-result
+	closed := make(chan error, 1)
+	go func() { _, err := io.Copy(io.Discard, conn); closed <- err }()
+	for len(closed) == 0 {
+		runtime.GC()
+	}
+	expect(t, <-closed, nil)
+}
+
+func TestKnownWalletsNeedNoCallUntilTheVersionChanges(t *testing.T) {
+	m := newMockAgent(t)
+	var calls, version atomic.Uint32
+	go func() {
+		conn := m.accept()
+		for request := (&pb.GetPublicKeyRequest{}); request.Name != "users#last"; {
+			header := conn.read(request)
+			calls.Add(1)
+			conn.respond(header, &pb.GetPublicKeyResponse{Name: request.Name, Version: version.Load(),
+				Type: pb.KeyType_KEY_TYPE_ED25519, PublicKey: make([]byte, 32)})
+		}
+	}()
+	kms := must(novakms.ConnectAt(m.ctx, m.Addr().String()))
+	defer kms.Close()
+	open := func(user string) uint32 { return must(kms.Wallet(m.ctx, "users", user, nil)).PublicKey().Version }
+	version.Store(1)
+	for before := uint32(0); before != calls.Load(); open("known") {
+		before = calls.Load()
+	}
+	version.Store(2)
+	if open("new") != 2 || open("known") != 2 {
+		t.Error("a wallet has the former version")
+	}
+	for version.Store(3); open("known") != 3; {
+	}
+	open("last")
 }

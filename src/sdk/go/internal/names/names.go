@@ -5,8 +5,15 @@ package names
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"math/big"
+	"net/url"
+	"reflect"
 	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
 )
 
 const bytesMax = 255
@@ -26,8 +33,31 @@ var selector = regexp.MustCompile(`^([^#@]*)@[0-9a-fA-Fx]{1,132}(?:/[a-z0-9-]{1,
 // calls accept them. An @ in a child's context is no selector.
 func TrimSelector(name string) string { return selector.ReplaceAllString(name, "${1}${2}") }
 
+// UserID returns a user's id as text, which is empty if the id is invalid.
+func UserID(id any) string {
+	if number, ok := id.(*big.Int); ok && number != nil {
+		return number.String()
+	}
+	// By kind, so that a type such as "type UserID int64" works, whatever its String method returns.
+	switch value := reflect.ValueOf(id); {
+	case value.Kind() == reflect.String && utf8.ValidString(value.String()):
+		return value.String()
+	case value.CanInt():
+		return strconv.FormatInt(value.Int(), 10)
+	case value.CanUint():
+		return strconv.FormatUint(value.Uint(), 10)
+	}
+	return ""
+}
+
 // OfUser returns the name of a user's child key. tests/vectors/user-ids.json defines the mapping.
-func OfUser(name, id string) string {
+func OfUser(name, id string) (string, error) {
+	if strings.ContainsAny(name, "#@") {
+		return "", errors.New("name: with a user, must be the name of a key without # or @")
+	}
+	if id == "" {
+		return "", errors.New("user: must be an integer, or a string of UTF-8 that is not empty")
+	}
 	key := []byte(name + "#")
 	for i := 0; i < len(id) && len(key) <= bytesMax; i++ {
 		if c := id[i]; c < '!' || c > '~' || c == ':' || c == '#' || c == '%' {
@@ -37,7 +67,17 @@ func OfUser(name, id string) string {
 		}
 	}
 	if len(key) > bytesMax {
-		return fmt.Sprintf("%s#%%%%%x", name, sha256.Sum256([]byte(id)))
+		return fmt.Sprintf("%s#%%%%%x", name, sha256.Sum256([]byte(id))), nil
 	}
-	return string(key)
+	return string(key), nil
+}
+
+var plainOrHashed = regexp.MustCompile(`^([^%]*|%%[0-9a-f]{64})$`)
+
+// IsOfAnID returns false for a child key that OfUser returns for no id.
+func IsOfAnID(key string) bool {
+	name, context, _ := strings.Cut(key, "#")
+	id, _ := url.PathUnescape(context) // Both results are empty after an error.
+	again, _ := OfUser(name, UserID(id))
+	return again == key || plainOrHashed.MatchString(context)
 }
