@@ -158,7 +158,7 @@ func (c *channel) takeSlot(ctx context.Context, deadline time.Time) (*call, erro
 }
 
 func (c *channel) returnSlot(slot *call) {
-	*slot = call{done: slot.done}
+	*slot = call{done: slot.done, timer: slot.timer}
 	c.slots <- slot
 }
 

@@ -49,11 +49,12 @@ type call struct {
 	end     uint64 // The offset in the connection's output at which its frame ends.
 	wasSent bool   // After an interruption: the agent may have executed the call.
 	done    chan error
+	timer   *time.Timer   // Stopped, or nil. It is of the real clock.
 	timeout time.Duration // What was left when it was queued. The writer may have another clock, in a test.
 }
 
-// newSlots returns the calls of one channel. They are made with the client and hold no timer, because a Go
-// channel or timer that is made inside a testing/synctest bubble cannot be used outside it.
+// newSlots returns the calls of one channel. They are made with the client, because a Go channel or timer that is
+// made inside a testing/synctest bubble cannot be used outside it.
 func newSlots() chan *call {
 	slots, calls := make(chan *call, callsMax), make([]call, callsMax)
 	for i := range calls {
@@ -66,9 +67,16 @@ func newSlots() chan *call {
 // await returns the call's result, or false and the reason to stop waiting.
 func (c *call) await() (isDone bool, err error) {
 	var expiry <-chan time.Time
+	var timer *time.Timer
+	// Reusing a timer saves CPU. A bubble's times have no monotonic reading, and its calls get their own timers.
+	isRealTime := c.deadline != c.deadline.Round(0)
 	if c.hasOwnDeadline {
-		timer := time.NewTimer(time.Until(c.deadline))
-		defer timer.Stop()
+		if isRealTime && c.timer != nil {
+			timer, c.timer = c.timer, nil
+			timer.Reset(time.Until(c.deadline))
+		} else {
+			timer = time.NewTimer(time.Until(c.deadline))
+		}
 		expiry = timer.C
 	}
 	select {
@@ -78,6 +86,9 @@ func (c *call) await() (isDone bool, err error) {
 		err = c.ctx.Err()
 	case <-expiry:
 		err = context.DeadlineExceeded
+	}
+	if timer != nil && timer.Stop() && isRealTime { // After it has fired, its channel may still get a value.
+		c.timer = timer
 	}
 	return isDone, err
 }
