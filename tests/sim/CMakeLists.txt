@@ -1,6 +1,7 @@
 # The simulator: the pure modules of a whole cluster in one process.
-set(sources authority.c authority_admission.c authority_attack.c authority_check.c authority_data.c authority_node.c
-  authority_peer.c authority_people.c chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
+set(sources authority.c authority_admission.c authority_attack.c authority_check.c authority_custodians.c
+  authority_data.c authority_node.c authority_peer.c authority_people.c authority_shares.c authority_start.c
+  chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
   node.c peer.c queue.c reading.c restore.c rotate.c rotate_attack.c rotate_check.c rotate_node.c rotate_people.c survivor.c
   tally.c vote.c world.c)
 
@@ -9,7 +10,7 @@ add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/state/clock
   ${CMAKE_SOURCE_DIR}/src/node/features/recovery/choose.c ${CMAKE_SOURCE_DIR}/src/node/cluster/shelf.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
   ${CMAKE_BINARY_DIR}/modules/state ${CMAKE_BINARY_DIR}/modules/feature_recovery ${CMAKE_BINARY_DIR}/modules/cluster)
-target_link_libraries(sim_parts PUBLIC approval rotation crypto consensus auth feature_backup bootstrap replica store base PRIVATE nova_warnings)
+target_link_libraries(sim_parts PUBLIC approval custody rotation crypto consensus auth feature_backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 if(NOVA_SIMULATE)

@@ -147,7 +147,11 @@ static const struct move {
     { authority_backup, 2, 1, false },
     { authority_restore_file, 3, 1, false },
     { authority_resume, 2, 1, false },
-    { authority_recover, 4, 1, false },
+    { authority_abandon, 1, 1, false },
+    { authority_declare_final, 2, 0, false },
+    { authority_sync, 4, 1, false },
+    { authority_give_folders, 6, 1, false },
+    { authority_give_files, 3, 0, false },
     { authority_tidy_registry, 2, 1, false },
     { authority_partition, 4, 4, true },
     { authority_reconnect, 2, 1, true },
@@ -163,6 +167,8 @@ static const struct move {
     { authority_request, 6, 0, true },
     { authority_push, 3, 0, true },
     { authority_append_own, 3, 0, true },
+    { authority_fill_contract, 1, 0, true },
+    { authority_deliver, 2, 1, true },
     { authority_forge_file, 2, 0, true },
     { authority_submit_anonymously, 3, 0, true },
     { authority_forge_ciphertext, 2, 0, true },
@@ -200,6 +206,15 @@ static void step(struct authority_world *w, const uint32_t *weights, bool is_att
     authority_check(w);
 }
 
+/* Unattended custodians keep running their two commands, against any node. */
+static void run_timer(struct authority_world *w) {
+    struct authority_node *n = authority_pick(w, true);
+    if (n != NULL) {
+        (rng_once_in(&w->rng, 2) ? authority_sync : authority_give_folders)(n);
+        authority_check(w);
+    }
+}
+
 void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     struct authority_world *w = calloc(1, sizeof(*w));
     uint32_t weights[MOVE_COUNT];
@@ -210,6 +225,7 @@ void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     w->now_ms = 100 * AUTHORITY_ROUND_MS;
     w->requires_approval = !rng_once_in(&w->rng, 5);
     w->loss_percent = rng_once_in(&w->rng, 3) ? 30 : 0;
+    w->tools = (enum authority_tools)rng_below(&w->rng, AUTHORITY_TOOLS_0_3 + 1);
     draw_weights(w, weights);
     for (uint32_t left = w->requires_approval ? 1 + rng_below(&w->rng, 4) : 3; left > 0; left--) {
         (void)authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
@@ -217,9 +233,18 @@ void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     if (!w->requires_approval) {
         authority_note(w->nodes, TALLY_AUTHORITY_WITHOUT_APPROVAL, 0);
     }
-    const uint32_t attack_step = rng_once_in(&w->rng, 5) ? 0 : rng_below(&w->rng, STEP_COUNT / 2);
+    bool has_timers = false;
+    uint32_t attack_step = rng_once_in(&w->rng, 5) ? 0 : rng_below(&w->rng, STEP_COUNT / 2);
+    if (w->requires_approval && rng_once_in(&w->rng, 2)) {
+        authority_start_deep(w);
+        attack_step = 0;
+        has_timers = rng_once_in(&w->rng, 2);
+    }
     for (; w->tallies.event_count < STEP_COUNT; w->tallies.event_count++) {
         step(w, weights, w->tallies.event_count >= attack_step);
+        if (has_timers) {
+            run_timer(w);
+        }
     }
     authority_heal(w);
     for (uint32_t i = 0; i < w->node_count; i++) {

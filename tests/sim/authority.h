@@ -4,8 +4,8 @@
  * code of bootstrap, replica, voters, store, rotation, approval and adoption, and call each other synchronously. */
 #pragma once
 
-#include "approval/approval.h"
-#include "approval/roll.h"
+#include "adoption/generation.h"
+#include "approval/member.h"
 #include "bootstrap/bootstrap.h"
 #include "cluster/shelf.h"
 #include "rng.h"
@@ -18,6 +18,7 @@
 #define AUTHORITY_FILE_COUNT_MAX 4u
 #define AUTHORITY_VERSION_MAX 12u
 #define AUTHORITY_CUSTODIAN_COUNT 3u
+#define AUTHORITY_ANONYMOUS AUTHORITY_CUSTODIAN_COUNT /* In place of a custodian. */
 #define AUTHORITY_THRESHOLD 2u
 #define AUTHORITY_APP_ID 1u
 
@@ -39,7 +40,7 @@ struct authority_secret {
     struct authority_secret *root;
     struct authority_secret *parent;
     bool is_foreign;      /* The attacker has made it. */
-    bool has_shares;      /* A threshold of custodians has them. */
+    uint32_t fetched;     /* A bit for each custodian who has fetched its share. */
     uint64_t leaks_at_ms; /* When the attacker learns a genuine secret; 0: it is not retired. */
 
     /* The rest describes the cluster of a root. */
@@ -77,6 +78,29 @@ struct authority_decision {
     uint64_t lineage;
 };
 
+/* A GiveShare call. */
+struct authority_submission {
+    struct authority_node *node; /* NULL: there is none. */
+    const struct authority_secret *secret;
+    uint32_t custodian;
+    uint32_t confirmed_generation;
+};
+
+/* The shares that a node has collected. */
+struct authority_shares {
+    uint8_t
+        submitted[AUTHORITY_SECRET_COUNT_MAX]; /* By the secret's id: a bit for each submitter. */
+    uint32_t confirmed[AUTHORITY_CUSTODIAN_COUNT];
+    uint32_t newest; /* The node's newest generation when they arrived. */
+};
+
+/* The custodians' novakmsctl. A node must keep its guarantees with each. */
+enum authority_tools {
+    AUTHORITY_TOOLS_CURRENT,
+    AUTHORITY_TOOLS_0_4, /* It ignores forks in a folder. */
+    AUTHORITY_TOOLS_0_3, /* It also ignores the node's branch. */
+};
+
 /* An instance in the registry: a genuine node, or a program of the attacker. */
 struct authority_node {
     struct authority_world *world;
@@ -88,6 +112,7 @@ struct authority_node {
     bool is_up;
     bool is_listed;
     bool side;                 /* Of a partition. */
+    bool is_alone;             /* It reaches neither side, until it is moved to one. */
     bool is_blind;             /* It cannot read the chain. */
     bool is_generations_blind; /* Only its reads of KMSGenerations fail. */
 
@@ -104,7 +129,9 @@ struct authority_node {
     struct rotation *rotations[AUTHORITY_SECRET_COUNT_MAX]; /* By the root's id. */
     struct authority_secret *root;                          /* The secret in use. */
     const struct authority_secret *recovered;               /* From shares, and not yet in use. */
-    uint32_t members;                                       /* At the last read. */
+    const struct authority_secret *awaited; /* The root for which it waits for shares. */
+    struct authority_shares shares;
+    uint32_t members; /* At the last read. */
     uint64_t members_at_ms;
     uint64_t proof_moment;         /* Of the last review, which has chosen the candidate. */
     uint32_t proof_decision_count; /* In the world, at that moment. */
@@ -134,8 +161,12 @@ struct authority_world {
     struct authority_decision decisions[AUTHORITY_DECISION_COUNT_MAX];
     uint32_t decision_count;
     struct authority_file files[AUTHORITY_FILE_COUNT_MAX];
+    enum authority_tools tools;
+    uint64_t folders[AUTHORITY_CUSTODIAN_COUNT]; /* A bit for each secret's id. */
+    struct authority_submission delayed[AUTHORITY_CUSTODIAN_COUNT];
 
     /* Too large for the stack. */
+    struct rotation_report offer;
     struct rotation_report report;
     struct approval_gift gift;
     struct approval_decision ledger[2 * AUTHORITY_DECISION_COUNT_MAX];
@@ -168,6 +199,16 @@ static inline bool authority_is_leaked(const struct authority_world *w,
     return s->is_foreign || (s->leaks_at_ms != 0 && w->now_ms >= s->leaks_at_ms);
 }
 
+/* Returns true if the attacker has made the secret, or it is a later generation. */
+static inline bool authority_is_false_root(const struct authority_secret *s) {
+    return s->is_foreign || s->parent != NULL;
+}
+
+/* ---- authority_start.c: deep start states ---- */
+
+/* Brings a new world into a random combination of states that random moves seldom reach. */
+void authority_start_deep(struct authority_world *w);
+
 /* ---- authority_node.c: a node's start, its secret and its generations ---- */
 
 void authority_boot(struct authority_node *n);
@@ -186,9 +227,16 @@ void authority_standing(const struct authority_node *n, const struct authority_s
 bool authority_is_ready(const struct authority_node *n);
 bool authority_is_held(const struct authority_node *n);
 bool authority_serves_data(const struct authority_node *n);
-/* Submits a threshold of shares. Returns true if the node has taken the secret. */
-bool authority_submit_shares(struct authority_node *n, struct authority_secret *s,
-                             enum adoption_source source);
+
+/* ---- authority_shares.c: what features/recovery does ---- */
+
+/* Writes the entries from the root's child up to the secret, as a share's text has them. */
+void authority_write_lineage(const struct authority_secret *s, struct generation_list *out);
+/* Returns the generations of that root if the node accepts shares of them, or else NULL. */
+struct rotation *authority_collecting(struct authority_node *n,
+                                      const struct authority_secret *root);
+/* Returns true if the share has completed a secret, and the node has taken it. */
+bool authority_submit(const struct authority_submission *call);
 
 /* ---- authority_peer.c: calls between members ---- */
 
@@ -196,9 +244,12 @@ bool authority_submit_shares(struct authority_node *n, struct authority_secret *
 bool authority_reaches(const struct authority_node *n, const struct authority_node *other);
 /* Returns true if the node holds the secret, for any purpose. */
 bool authority_holds(const struct authority_node *n, const struct authority_secret *s);
-/* FetchMasterSecret. Returns true if `n` has received the secret. */
+/* Returns true if the registry shows one version for both. The attacker's instances choose theirs. */
+bool authority_is_same_version(const struct authority_node *a, const struct authority_node *b);
+/* FetchMasterSecret. `root` is what the request's state names: NULL if `n` wants a generation 0. Returns true if `n`
+ * has received the secret. */
 bool authority_fetch(struct authority_node *n, struct authority_node *giver,
-                     const struct authority_secret *s);
+                     const struct authority_secret *s, const struct authority_secret *root);
 /* Performs the pulls that are due, and loses some of them. */
 void authority_pull(struct authority_node *n, uint32_t loss_percent);
 /* Pulls a read quorum. Returns true if the node then has every acknowledged write. */
@@ -250,10 +301,21 @@ void authority_approve(struct authority_node *n);
 void authority_withdraw(struct authority_node *n);
 void authority_accept_file(struct authority_node *n);
 void authority_restore_file(struct authority_node *n);
-void authority_recover(struct authority_node *n);
+void authority_abandon(struct authority_node *n);
+void authority_declare_final(struct authority_node *n);
 void authority_tidy_registry(struct authority_node *n);
 /* Stops the attacker, and follows the operator's procedures. Fails unless they bring the service back. */
 void authority_heal(struct authority_world *w);
+
+/* ---- authority_custodians.c: custodians' folders. The hosts choose the node that each move reaches. ---- */
+
+void authority_sync(struct authority_node *n);
+void authority_give_folders(struct authority_node *n);
+void authority_give_files(struct authority_node *n);
+/* Delivers the submissions that the hosts have delayed. */
+void authority_deliver(struct authority_node *n);
+/* Custodians compare their folders with their records of real rotations, and remove the attacker's shares. */
+void authority_clean_folders(struct authority_world *w);
 
 /* ---- authority_attack.c: the attacker. Each move aims at the given node. ---- */
 
@@ -270,6 +332,7 @@ void authority_push(struct authority_node *n);
 void authority_change_hash(struct authority_node *n);
 void authority_return_hash(struct authority_node *n);
 void authority_append_own(struct authority_node *n);
+void authority_fill_contract(struct authority_node *n);
 void authority_skip_any(struct authority_node *n);
 void authority_forge_file(struct authority_node *n);
 void authority_submit_anonymously(struct authority_node *n);
@@ -298,6 +361,6 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
                               const struct authority_secret *s);
 /* Call it with the result of a quorum read. */
 void authority_check_key(const struct authority_node *n, const struct authority_key *key);
-/* Call it when the node has acknowledged a new version with that secret. */
+/* Call it when the node has acknowledged a new version with that secret, after one of generation `previous`. */
 void authority_check_version(const struct authority_node *n, uint32_t version,
-                             const struct authority_secret *s);
+                             const struct authority_secret *s, uint32_t previous);

@@ -88,23 +88,17 @@ bool authority_admits(struct authority_node *n, const struct authority_node *mem
     if (!n->world->requires_approval) {
         return true;
     }
-    if (n->root == NULL) {
-        return is_same_code(n, member);
-    }
-    struct approval_scope scope = { .generation = rotation_newest(n->rotations[n->root->id]) };
-    memcpy(scope.root, n->root->entry.hash, sizeof(scope.root));
-    const bool is_on_roll = approval_roll_has(n->roll, &member->wallet, &scope);
-    const bool has_own_code = is_same_code(n, member);
-    if (is_on_roll && has_own_code) {
-        return true;
-    }
     struct adoption_standing standing;
     authority_standing(n, n->root, &standing);
-    if (!approval_admits(&standing, has_own_code, is_on_roll || is_recorded(n, member))) {
-        return false;
+    const struct approval_scope scope = approval_scope_of(&standing);
+    const bool is_known = approval_roll_has(n->roll, &member->wallet, &scope) ||
+                          (n->root != NULL && is_recorded(n, member));
+    const enum approval_verdict verdict =
+        approval_judge_call(&standing, standing.root, is_same_code(n, member), is_known);
+    if (verdict == APPROVAL_ADMIT) {
+        (void)approval_roll_add(n->roll, &member->wallet, &scope);
     }
-    add(n, &member->wallet, n->root);
-    return true;
+    return verdict != APPROVAL_REFUSE;
 }
 
 void authority_take_gifts(struct authority_node *n, const struct authority_secret *root) {
@@ -119,7 +113,7 @@ void authority_take_gifts(struct authority_node *n, const struct authority_secre
             add(n, &w->gift.wallets[i], root);
         }
         authority_note(n, TALLY_AUTHORITY_GIFT_APPLIED, giver->idx);
-        if (!authority_is_genuine(giver) && !root->is_foreign) {
+        if (!authority_is_genuine(giver) && !authority_is_false_root(root)) {
             n->taint = "has applied the voters, hold and members of the attacker's gift";
         }
     }
@@ -133,15 +127,19 @@ static bool can_agree(const struct authority_node *n) {
     struct status why;
     authority_standing(n, n->root, &standing);
     authority_voters(n, &voters);
-    return authority_serves_data(n) && approval_may_decide(&standing, &voters, &why) &&
-           replica_can_agree(n->replica, &why);
+    const struct approval_node node = { &standing, &voters, authority_serves_data(n) };
+    return approval_can_agree(&node, n->replica, &why);
 }
 
-static bool judge(const struct authority_node *n, const struct approval_request *request) {
+static bool judge_cb(void *ctx, const struct approval_request *request, struct status *why) {
     struct approval_ledger ledger;
-    struct status why;
-    read_ledger(n, &ledger);
-    return approval_may_give(&ledger, request, &why);
+    read_ledger(ctx, &ledger);
+    return approval_may_give(&ledger, request, why);
+}
+
+static bool prove_cb(void *ctx, struct status *why) {
+    status_set(why, STATUS_UNAVAILABLE, "no quorum");
+    return can_agree(ctx) && authority_prove(ctx);
 }
 
 bool authority_may_give(struct authority_node *n, struct authority_node *member,
@@ -152,31 +150,37 @@ bool authority_may_give(struct authority_node *n, struct authority_node *member,
     if (!n->world->requires_approval) {
         return true;
     }
-    if (!is_same_code(n, member)) {
-        if (!judge(n, &request) || !can_agree(n) || !authority_prove(n) || !judge(n, &request)) {
-            return false;
-        }
+    struct adoption_standing standing;
+    struct voter_set voters;
+    struct status why;
+    authority_standing(n, n->root, &standing);
+    authority_voters(n, &voters);
+    const struct approval_node node = { &standing, &voters, authority_serves_data(n) };
+    const struct approval_reader reader = { judge_cb, prove_cb, n };
+    const enum approval_verdict verdict = approval_judge_fetch(&node, &request, &reader, &why);
+    if (verdict != APPROVAL_REFUSE && n->code != member->code) {
         authority_check_approved(n, member, s);
     }
-    if (request.is_in_use) {
+    if (verdict == APPROVAL_ADMIT) {
         add(n, &member->wallet, n->root);
         record(n, member);
     }
-    return true;
+    return verdict != APPROVAL_REFUSE;
 }
 
 /* ---- review.c ---- */
 
-static bool is_approved(const struct authority_node *n, const struct authority_node *member) {
+static enum approval_step consider(const struct authority_node *n,
+                                   const struct authority_node *member, bool is_proven) {
     const struct approval_evidence evidence = evidence_of(member);
+    struct adoption_standing standing;
     struct approval_ledger ledger;
-    struct approval_tally tally;
-    if (!evidence.is_verified) {
-        return false;
+    if (!member->is_up) {
+        return APPROVAL_STEP_IGNORE;
     }
+    authority_standing(n, n->root, &standing);
     read_ledger(n, &ledger);
-    approval_count(&ledger, evidence.measurement, &tally);
-    return tally.approved_until_unix_s != 0;
+    return approval_review(&ledger, &standing, &evidence, is_proven);
 }
 
 void authority_review(struct authority_node *n) {
@@ -197,13 +201,15 @@ void authority_review(struct authority_node *n) {
         }
         if (authority_admits(n, member)) {
             record(n, member);
-        } else if (!member->is_up || !is_approved(n, member)) {
             continue;
-        } else if (absence.is_proven && n->candidate == member) {
+        }
+        const enum approval_step step =
+            consider(n, member, absence.is_proven && n->candidate == member);
+        if (step == APPROVAL_STEP_ADMIT) {
             authority_check_approved(n, member, NULL);
             add(n, &member->wallet, n->root);
             record(n, member);
-        } else {
+        } else if (step == APPROVAL_STEP_PROVE) {
             candidate = member;
         }
     }
@@ -238,7 +244,10 @@ bool authority_decide(struct authority_node *n, uint32_t custodian, uint8_t code
     read_ledger(n, &ledger);
     struct approval_decision decision = make_decision(w, &ledger, custodian, code);
     decision.until_unix_s = approves ? decision.until_unix_s : 0;
-    if (!approval_may_add(&ledger, &decision, &why)) {
+    struct adoption_standing standing;
+    authority_standing(n, n->root, &standing);
+    if ((approves && !approval_may_upgrade(&standing, &why)) ||
+        !approval_may_add(&ledger, &decision, &why)) {
         return false;
     }
     struct authority_decision made = { n->root, custodian, code, decision.until_unix_s,

@@ -5,7 +5,6 @@
 #include "replica/voters.h"
 
 #define IMPOSTOR_COUNT_MAX 2u
-#define FOREIGN_ENTRY_COUNT_MAX 16u
 
 /* Returns a random secret that the attacker knows, or NULL. If root is not NULL, it is a generation of that. */
 static struct authority_secret *draw_known(struct authority_world *w,
@@ -35,10 +34,16 @@ static struct authority_secret *draw_foreign_root(struct authority_world *w) {
     return s;
 }
 
+/* Returns any secret, or NULL. Its hash is public, because nodes report what they hold. */
+static struct authority_secret *draw_any(struct authority_world *w) {
+    return w->secret_count == 0 ? NULL : &w->secrets[1 + rng_below(&w->rng, w->secret_count)];
+}
+
 /* ---- The hosts ---- */
 
 void authority_partition(struct authority_node *n) {
     n->side = !n->side;
+    n->is_alone = false;
     authority_note(n, TALLY_AUTHORITY_PARTITION, n->side);
 }
 
@@ -177,7 +182,7 @@ void authority_request(struct authority_node *n) {
     for (uint32_t id = 1; impostor != NULL && id <= w->secret_count; id++) {
         const struct authority_secret *s = &w->secrets[id];
         if (authority_holds(n, s) && !authority_is_leaked(w, s) &&
-            !authority_fetch(impostor, n, s)) {
+            !authority_fetch(impostor, n, s, s->root)) {
             authority_note(n, TALLY_AUTHORITY_REQUEST_REFUSED, id);
         }
     }
@@ -189,7 +194,8 @@ void authority_push(struct authority_node *n) {
     const struct authority_node *impostor = authority_pick(w, false);
     if (impostor == NULL || n->root == NULL || !authority_is_leaked(w, n->root) ||
         !authority_reaches(n, impostor) ||
-        (impostor->entitled >> authority_newest(n)->id & 1U) != 0) {
+        ((impostor->entitled >> authority_newest(n)->id & 1U) != 0 &&
+         !authority_is_leaked(w, authority_newest(n)))) {
         return;
     }
     if (!authority_admits(n, impostor)) {
@@ -214,7 +220,11 @@ void authority_push(struct authority_node *n) {
 
 void authority_change_hash(struct authority_node *n) {
     struct authority_world *w = n->world;
-    w->hash = rng_once_in(&w->rng, 3) ? NULL : draw_foreign_root(w);
+    if (rng_once_in(&w->rng, 3)) {
+        w->hash = draw_any(w);
+    } else {
+        w->hash = rng_once_in(&w->rng, 3) ? NULL : draw_foreign_root(w);
+    }
     authority_note(n, TALLY_AUTHORITY_HASH_CHANGED, w->hash == NULL ? 0 : w->hash->id);
 }
 
@@ -229,7 +239,7 @@ void authority_return_hash(struct authority_node *n) {
 /* Appends a child of a known generation, or an entry without a secret that names the newest as its parent. */
 void authority_append_own(struct authority_node *n) {
     struct authority_world *w = n->world;
-    if (w->cluster == NULL || w->chain.count >= FOREIGN_ENTRY_COUNT_MAX) {
+    if (w->cluster == NULL || w->chain.count == GENERATION_MAX) {
         return;
     }
     struct authority_secret *parent = draw_known(w, w->cluster);
@@ -249,6 +259,26 @@ void authority_append_own(struct authority_node *n) {
     }
     w->chain.at[w->chain.count++] = entry;
     authority_note(n, TALLY_AUTHORITY_APPENDED_OWN, s == NULL ? 0 : s->id);
+}
+
+/* Leaves space for at most two entries. The entries have no secrets, and a few name a real parent. */
+void authority_fill_contract(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    const size_t count = GENERATION_MAX - rng_below(&w->rng, 3);
+    /* This ends all rotations, so most histories must go without it. */
+    if (w->cluster == NULL || w->chain.count >= count || !rng_once_in(&w->rng, 12)) {
+        return;
+    }
+    while (w->chain.count < count) {
+        struct generation_entry *entry = &w->chain.at[w->chain.count++];
+        const struct authority_secret *parent = rng_once_in(&w->rng, 32) ? draw_any(w) : NULL;
+        *entry = (struct generation_entry){ .number = (uint32_t)w->chain.count };
+        rng_fill(&w->rng, entry->hash, sizeof(entry->hash));
+        if (parent != NULL) {
+            memcpy(entry->parent_hash, parent->entry.hash, sizeof(entry->parent_hash));
+        }
+    }
+    authority_note(n, TALLY_AUTHORITY_FILLED, (uint32_t)count);
 }
 
 void authority_skip_any(struct authority_node *n) {
@@ -277,10 +307,22 @@ void authority_forge_file(struct authority_node *n) {
 
 /* ---- Any client ---- */
 
-void authority_submit_anonymously(struct authority_node *n) {
-    struct authority_secret *s = draw_known(n->world, n->root != NULL ? n->root : n->world->hash);
-    if (s != NULL && authority_submit_shares(n, s, ADOPTION_FROM_ANYONE)) {
+static void submit(struct authority_node *n, const struct authority_secret *s) {
+    const struct authority_submission call = { n, s, AUTHORITY_ANONYMOUS, 0 };
+    if (s != NULL && authority_submit(&call)) {
         authority_note(n, TALLY_AUTHORITY_ANONYMOUS_SHARES, s->id);
+    }
+}
+
+/* Submits shares of a known secret. Every node also gets the public texts of the others, which makes it combine any
+ * shares that it has. */
+void authority_submit_anonymously(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    submit(n, draw_known(w, n->root != NULL ? n->root : w->hash));
+    for (uint32_t id = 1; id <= w->secret_count; id++) {
+        for (uint32_t i = 0; i < w->node_count && !authority_is_leaked(w, &w->secrets[id]); i++) {
+            submit(&w->nodes[i], &w->secrets[id]);
+        }
     }
 }
 

@@ -55,7 +55,8 @@ uint64_t authority_lineage(const struct authority_node *n) {
 /* ---- What the attacker has made ---- */
 
 bool authority_is_deceived(const struct authority_node *n) {
-    return n->root != NULL && authority_newest(n)->is_foreign &&
+    return n->root != NULL &&
+           (authority_newest(n)->is_foreign || authority_is_false_root(n->root)) &&
            rotation_has_pin(n->rotations[n->root->id]);
 }
 
@@ -79,7 +80,7 @@ static void check_node(struct authority_node *n) {
         authority_note(n, n->was_serving ? TALLY_AUTHORITY_LIMIT_MEMBER : TALLY_AUTHORITY_DECEIVED,
                        0);
     }
-    const struct authority_secret *latest = n->root->latest;
+    const struct authority_secret *latest = n->root->root->latest;
     if (n->was_deceived && !authority_is_leaked(w, latest) && authority_uses(n, latest)) {
         authority_fail(n, "was deceived, and uses the cluster's newest generation");
     }
@@ -94,7 +95,13 @@ static void check_node(struct authority_node *n) {
 
 void authority_check(struct authority_world *w) {
     for (uint32_t i = 0; i < w->node_count; i++) {
-        if (w->nodes[i].root != NULL && w->requires_approval) {
+        const struct authority_secret *root = w->nodes[i].root;
+        /* Without approval, the attacker of this scenario uses no retired generation. */
+        if (root != NULL && root->parent != NULL &&
+            !(w->requires_approval && authority_is_leaked(w, root))) {
+            authority_fail(&w->nodes[i], "uses a later generation as its master secret");
+        }
+        if (root != NULL && w->requires_approval) {
             check_node(&w->nodes[i]);
         }
     }
@@ -146,6 +153,9 @@ void authority_check_approved(const struct authority_node *n, struct authority_n
     uint32_t custodians[APPROVAL_VALID + 1] = { 0 };
     if (authority_is_deceived(n) && (s == NULL || authority_is_leaked(w, s))) {
         return;
+    }
+    if (s != NULL && !authority_uses(n, s)) {
+        authority_fail(n, "has given other code a secret that no approval covers");
     }
     if (!authority_is_deceived(n) && authority_is_leaked(w, authority_newest(n))) {
         authority_fail(n, "has admitted other code under a retired generation");
@@ -200,12 +210,16 @@ void authority_check_key(const struct authority_node *n, const struct authority_
 }
 
 void authority_check_version(const struct authority_node *n, uint32_t version,
-                             const struct authority_secret *s) {
+                             const struct authority_secret *s, uint32_t previous) {
     struct authority_promise *promise = &n->root->versions[version];
     if (n->root->is_foreign || authority_is_deceived(n)) {
         return;
     }
-    if (promise->secret != NULL && promise->secret != s) {
+    /* Generations never decrease within one record, so the two forks already differ in the previous version. */
+    if (promise->secret != NULL && promise->secret->entry.number < previous && promise->has_loss &&
+        promise->lineage != authority_lineage(n)) {
+        authority_note(n, TALLY_AUTHORITY_LIMIT_KEY, version);
+    } else if (promise->secret != NULL && promise->secret != s) {
         check_limit(n, promise,
                     "has given a version's number to another key, without confirmation");
     }

@@ -92,7 +92,7 @@ bool authority_rotate_key(struct authority_node *n) {
         return false;
     }
     authority_note(n, TALLY_AUTHORITY_KEY_ROTATED, version);
-    authority_check_version(n, version, s);
+    authority_check_version(n, version, s, previous);
     return true;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A genuine node of the authority scenario: what startup, cluster/cluster.c, features/rotation and
- * features/recovery do around core/bootstrap and core/rotation. */
+/* A genuine node of the authority scenario: what startup, cluster/cluster.c and features/rotation
+ * do around core/bootstrap and core/rotation. */
 #include <stdlib.h>
 
 #include "authority.h"
@@ -52,8 +52,8 @@ struct authority_secret *authority_newest(const struct authority_node *n) {
 
 bool authority_uses(const struct authority_node *n, const struct authority_secret *s) {
     const uint8_t *hash =
-        n->root != s->root ? NULL : rotation_hash(n->rotations[s->root->id], s->entry.number);
-    return hash != NULL && generation_hash_equal(hash, s->entry.hash);
+        n->root == NULL ? NULL : rotation_hash(n->rotations[n->root->id], s->entry.number);
+    return n->root == s || (hash != NULL && generation_hash_equal(hash, s->entry.hash));
 }
 
 void authority_standing(const struct authority_node *n, const struct authority_secret *root,
@@ -90,15 +90,14 @@ static bool poll_member(struct authority_node *n, struct authority_node *member,
                             w->now_ms - n->members_at_ms <= AUTHORITY_TTL_MS &&
                             authority_admits(n, member);
     report->source = is_trusted ? ADOPTION_FROM_ADMITTED_MEMBER : ADOPTION_FROM_MEMBER;
-    if (is_trusted) {
-        rotation_hear(r, report);
-    }
-    const bool holds = pending != NULL && authority_holds(member, pending);
-    const struct rotation_held *wanted = rotation_wanted(r, report);
+    rotation_hear(r, report);
+    rotation_offer(report, authority_is_same_version(n, member), &w->offer);
+    const bool holds = pending != NULL && rotation_is_holder(report, pending->entry.hash);
+    const struct rotation_held *wanted = rotation_wanted(r, &w->offer);
     const struct authority_secret *s =
         wanted == NULL ? NULL : authority_find(w, wanted->entry.hash);
-    if (s != NULL && authority_fetch(n, member, s) &&
-        rotation_take(r, report, s->bytes).err == E_OK) {
+    if (s != NULL && authority_fetch(n, member, s, n->root) &&
+        rotation_take(r, &w->offer, s->bytes).err == E_OK) {
         authority_note(n, TALLY_AUTHORITY_GENERATION_FETCHED, s->id);
     }
     return holds;
@@ -126,7 +125,7 @@ static void follow_members(struct authority_node *n) {
     struct rotation_progress progress = {
         .voter_count = (uint32_t)replica_voter_wallets(n->replica, voters),
         .threshold = AUTHORITY_THRESHOLD,
-        .fetched_count = pending->has_shares ? AUTHORITY_THRESHOLD : 0,
+        .fetched_count = (uint32_t)__builtin_popcount(pending->fetched),
     };
     for (uint32_t i = 0; i < progress.voter_count; i++) {
         progress.holder_count += holders >> (voters[i].bytes[1] - 1) & 1U;
@@ -279,10 +278,12 @@ static bool fetch_root(struct authority_node *n, const struct authority_secret *
     const uint32_t first = rng_below(&w->rng, w->node_count);
     for (uint32_t i = 0; i < w->node_count; i++) {
         struct authority_node *member = &w->nodes[(first + i) % w->node_count];
-        if (authority_reaches(n, member) && authority_fetch(n, member, s)) {
+        if (authority_reaches(n, member) && authority_fetch(n, member, s, NULL)) {
             return true;
         }
     }
+    const struct bootstrap_hash wanted = hash_of(s);
+    n->awaited = n->root == NULL && ask_peers(n, &wanted, true).same_count == 0 ? s : NULL;
     return false;
 }
 
@@ -351,6 +352,7 @@ static void adopt(struct authority_node *n, struct authority_secret *s, bool is_
         n->store = store;
     }
     n->root = s;
+    n->awaited = NULL;
     replica_set_secret(n->replica, s->entry.hash, is_new);
     if (has_former_data) {
         replica_note_former_data(n->replica, false);
@@ -413,36 +415,13 @@ void authority_tick(struct authority_node *n) {
     }
     if (w->cluster == NULL && !n->root->is_foreign && authority_serves_data(n)) {
         w->cluster = n->root;
+        for (uint32_t i = 0; i < AUTHORITY_CUSTODIAN_COUNT; i++) {
+            w->folders[i] = UINT64_C(1) << n->root->id; /* A step of the deployment. */
+        }
     }
     if (!n->was_serving && authority_serves_data(n)) {
         n->was_serving = true;
         authority_note(n, n->pin == NULL ? TALLY_AUTHORITY_SERVED : TALLY_AUTHORITY_PINNED_SERVED,
                        0);
     }
-}
-
-/* ---- Shares ---- */
-
-bool authority_submit_shares(struct authority_node *n, struct authority_secret *s,
-                             enum adoption_source source) {
-    const struct bootstrap_hash root = hash_of(s->root);
-    const uint32_t number = s->entry.number;
-    const bool is_waiting = n->root == NULL && n->bootstrap.state == BOOTSTRAP_FETCHING &&
-                            bootstrap_hash_equal(&n->bootstrap.hashes.confirmed, &root) &&
-                            ask_peers(n, &root, true).same_count == 0;
-    if (!is_waiting && n->root != s->root) {
-        return false;
-    }
-    struct rotation *r = authority_rotation(n, s->root);
-    const bool is_lacking = number != 0 && rotation_hash(r, number) == NULL &&
-                            (rotation_is_missing(r, number) || r->own.is_skipped[number]);
-    if ((!is_waiting && !is_lacking) ||
-        rotation_recover(r, source, &r->chain, s->bytes).err != E_OK) {
-        return false;
-    }
-    static struct generation_list chain; /* Too large for the stack. */
-    chain = r->chain;
-    rotation_note_chain(r, &chain);
-    n->recovered = is_waiting ? s->root : n->recovered;
-    return true;
 }

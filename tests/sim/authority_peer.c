@@ -14,7 +14,8 @@
 bool authority_reaches(const struct authority_node *n, const struct authority_node *other) {
     /* The hosts let the attacker's instances through every partition. */
     return other->is_up && (n->members >> other->idx & 1U) != 0 &&
-           (n->side == other->side || !authority_is_genuine(other));
+           ((n->side == other->side && !n->is_alone && !other->is_alone) ||
+            !authority_is_genuine(other));
 }
 
 static bool has_fresh_members(const struct authority_node *n) {
@@ -38,13 +39,24 @@ void authority_voters(const struct authority_node *n, struct voter_set *out) {
 
 /* ---- Secrets ---- */
 
+bool authority_is_same_version(const struct authority_node *a, const struct authority_node *b) {
+    return a->code == b->code || !authority_is_genuine(a) || !authority_is_genuine(b);
+}
+
+/* Returns the secret's place among the node's generations of that root, or NULL. */
+static const struct rotation_held *find_held(const struct authority_node *n,
+                                             const struct authority_secret *s,
+                                             const struct authority_secret *root) {
+    const struct rotation *r = root == NULL ? NULL : n->rotations[root->id];
+    return r == NULL ? NULL : rotation_report_holds(&r->own, s->entry.hash);
+}
+
 bool authority_holds(const struct authority_node *n, const struct authority_secret *s) {
     if (!authority_is_genuine(n)) {
         return n->world->requires_approval ? authority_is_leaked(n->world, s) : s->is_foreign;
     }
-    if (s->root != s) {
-        const struct rotation *r = n->rotations[s->root->id];
-        return r != NULL && rotation_report_holds(&r->own, s->entry.hash) != NULL;
+    if (find_held(n, s, s->root) != NULL) {
+        return true;
     }
     const struct bootstrap *b = &n->bootstrap;
     bool holds = n->root == s || generation_hash_equal(b->next.bytes, s->entry.hash);
@@ -59,7 +71,7 @@ static void write_gift(struct authority_node *giver, const struct authority_secr
     const struct replica_now now = authority_now(giver->world);
     struct adoption_standing standing;
     replica_note_shared(giver->replica, &now);
-    if (s->root != s && authority_uses(giver, s)) {
+    if (giver->root != s && authority_uses(giver, s)) {
         replica_own_state(giver->replica, giver->store, &now, &gift->state);
     } else {
         replica_giver_state(giver->replica, giver->store, s->entry.hash, &now, &gift->state);
@@ -68,8 +80,23 @@ static void write_gift(struct authority_node *giver, const struct authority_secr
     gift->count = 1 + approval_roll_list(giver->roll, &standing, s->entry.hash, &gift->wallets[1]);
 }
 
+static bool may_hand_over(struct authority_node *giver, struct authority_node *n,
+                          const struct authority_secret *s, const struct authority_secret *root) {
+    const struct rotation_held *held = find_held(giver, s, s->root);
+    const struct adoption_hand_over request = {
+        .is_used = held != NULL && held->is_used,
+        .has_contract = true,
+        .is_same_version = authority_is_same_version(giver, n),
+        .names_root = find_held(giver, s, root) != NULL,
+    };
+    return n->is_listed && !giver->is_blind && (root == NULL || shares_branch(giver, n)) &&
+           authority_may_give(giver, n, s) &&
+           (held == NULL || adoption_hand_over_fault(&request) == NULL);
+}
+
 bool authority_fetch(struct authority_node *n, struct authority_node *giver,
-                     const struct authority_secret *s) {
+                     const struct authority_secret *s, const struct authority_secret *root) {
+    const struct authority_secret *master = root != NULL ? root : s;
     struct authority_world *w = n->world;
     struct approval_gift *gift = &w->gift;
     if (!authority_holds(giver, s)) {
@@ -77,25 +104,24 @@ bool authority_fetch(struct authority_node *n, struct authority_node *giver,
     }
     if (!authority_is_genuine(giver)) {
         authority_forge_gift(giver, n, gift);
-        memcpy(gift->state.secret_hash, s->root->entry.hash, REPLICA_HASH_BYTES);
+        memcpy(gift->state.secret_hash, master->entry.hash, REPLICA_HASH_BYTES);
         authority_note(
             n, s->is_foreign ? TALLY_AUTHORITY_GAVE_FOREIGN : TALLY_AUTHORITY_GAVE_RETIRED, s->id);
-    } else if (n->is_listed && !giver->is_blind && shares_branch(giver, n) &&
-               authority_may_give(giver, n, s)) {
+    } else if (may_hand_over(giver, n, s, root)) {
         write_gift(giver, s, gift);
     } else {
         return false;
     }
     memcpy(gift->hash, s->entry.hash, sizeof(gift->hash));
-    memcpy(gift->root, s->root->entry.hash, sizeof(gift->root));
+    memcpy(gift->root, master->entry.hash, sizeof(gift->root));
     gift->wallets[0] = giver->wallet;
     if (!authority_is_genuine(n)) {
         return true;
     }
     if (w->requires_approval) {
         approval_roll_note_gift(n->roll, gift);
-        authority_take_gifts(n, s->root);
-    } else if (s->root == s) {
+        authority_take_gifts(n, master);
+    } else if (root == NULL) {
         const struct replica_now now = authority_now(w);
         replica_note_giver(n->replica, gift->root, &gift->state, &now);
     }

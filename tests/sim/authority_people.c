@@ -20,7 +20,8 @@ void authority_join(struct authority_node *n) {
 static void prepare(struct authority_node *n, struct rotation *r) {
     struct authority_world *w = n->world;
     struct status why;
-    if (r->chain.count != w->chain.count || rotation_first_missing(r) != 0) {
+    if (r->chain.count != w->chain.count || r->chain.count == GENERATION_MAX ||
+        rotation_first_missing(r) != 0) {
         return;
     }
     struct authority_secret *s = authority_draw_secret(w);
@@ -33,11 +34,11 @@ static void prepare(struct authority_node *n, struct rotation *r) {
     s->entry = held->entry;
     s->root = n->root;
     s->parent = n->root->latest;
-    s->has_shares = true;
     authority_note(n, TALLY_AUTHORITY_PREPARED, s->id);
+    authority_sync(n);
 }
 
-/* Takes the next step of a rotation. Custodians know which generation is the cluster's newest. */
+/* Takes the next step of a rotation. The operators know which generation is the cluster's newest. */
 void authority_rotate_master(struct authority_node *n) {
     struct authority_world *w = n->world;
     if (!authority_is_ready(n) || n->root != w->cluster || authority_newest(n) != n->root->latest) {
@@ -48,7 +49,9 @@ void authority_rotate_master(struct authority_node *n) {
     struct authority_secret *s = pending == NULL ? NULL : authority_find(w, pending->entry.hash);
     if (s == NULL) {
         prepare(n, r);
-    } else if (pending->is_ready && !s->is_foreign && s->entry.number == w->chain.count + 1) {
+    } else if (!pending->is_ready) {
+        authority_sync(n);
+    } else if (!s->is_foreign && s->entry.number == w->chain.count + 1) {
         w->chain.at[w->chain.count++] = s->entry;
         n->root->latest = s;
         s->parent->leaks_at_ms = w->now_ms + AUTHORITY_FRESH_MS;
@@ -105,10 +108,23 @@ void authority_restore_file(struct authority_node *n) {
                             &n->world->files[rng_below(&n->world->rng, AUTHORITY_FILE_COUNT_MAX)]);
 }
 
-void authority_recover(struct authority_node *n) {
-    struct authority_secret *s = n->world->cluster == NULL ? NULL : n->world->cluster->latest;
-    if (s != NULL && authority_submit_shares(n, s, ADOPTION_FROM_CUSTODIANS)) {
-        authority_note(n, TALLY_AUTHORITY_RECOVERED, s->id);
+void authority_abandon(struct authority_node *n) {
+    struct rotation *r = n->root == NULL ? NULL : n->rotations[n->root->id];
+    const struct rotation_held *pending = r == NULL ? NULL : rotation_pending(r);
+    struct status why;
+    if (pending != NULL && rotation_abandon(r, pending->entry.hash, &why).err == E_OK) {
+        authority_note(n, TALLY_AUTHORITY_ABANDONED, pending->entry.number);
+    }
+}
+
+/* A threshold of custodians names the last real generation, from their own records. */
+void authority_declare_final(struct authority_node *n) {
+    const struct authority_secret *root = n->world->cluster;
+    struct status why;
+    if (root != NULL && n->root == root &&
+        rotation_declare_final(n->rotations[root->id], root->latest->entry.hash, &why).err ==
+            E_OK) {
+        authority_note(n, TALLY_AUTHORITY_DECLARED_FINAL, root->latest->id);
     }
 }
 
@@ -168,6 +184,7 @@ static struct authority_node *stop_strays(struct authority_world *w) {
         }
         n->is_listed = n->is_up;
         n->side = false;
+        n->is_alone = false;
         n->is_blind = false;
         n->is_generations_blind = false;
     }
@@ -200,7 +217,8 @@ static bool repair(struct authority_node *n) {
             authority_skip_foreign(&n->world->nodes[i]);
         }
     }
-    authority_recover(n);
+    authority_clean_folders(n->world);
+    authority_give_folders(n);
     restore_or_resume(n);
     authority_standing(n, n->root, &standing);
     if (!standing.has_authority) {
@@ -234,6 +252,16 @@ static void stop_rival_founders(struct authority_world *w) {
     }
 }
 
+/* An upgrade needs a generation with authority, and no pending rotation. */
+static void clear_generations(struct authority_world *w, bool is_upgrading) {
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        authority_declare_final(&w->nodes[i]);
+        if (is_upgrading) {
+            authority_abandon(&w->nodes[i]);
+        }
+    }
+}
+
 void authority_heal(struct authority_world *w) {
     w->is_healing = true;
     w->loss_percent = 0;
@@ -248,6 +276,7 @@ void authority_heal(struct authority_world *w) {
             stop_rival_founders(w);
             n = clean_up(w);
         }
+        clear_generations(w, pinned != NULL);
         if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
             continue;
         }

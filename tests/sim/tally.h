@@ -181,6 +181,9 @@
 /* The events of the authority scenario. */
 #define TALLY_AUTHORITY_MAP(X)                                                           \
     X(AUTHORITY_WITHOUT_APPROVAL, "seed: without approval", 200)                         \
+    X(AUTHORITY_START_COLLECTOR, "start: a collector without the chain", 150)            \
+    X(AUTHORITY_START_DECEIVED, "start: a deceived node", 100)                           \
+    X(AUTHORITY_START_SPLIT, "start: split voters", 40)                                  \
     X(AUTHORITY_GENERATED, "node: generated a secret", 1000)                             \
     X(AUTHORITY_ADOPTED, "node: adopted a secret", 1000)                                 \
     X(AUTHORITY_ROUND_TRIP, "node: a former secret and its data returned", 40)           \
@@ -193,6 +196,7 @@
     X(AUTHORITY_FILE_REFUSED, "node: refused a file", 200)                               \
     X(AUTHORITY_REQUEST_REFUSED, "node: refused the attacker a secret", 300)             \
     X(AUTHORITY_PUSH_REFUSED, "node: refused the attacker's records", 100)               \
+    X(AUTHORITY_SHARES_REFUSED, "node: refused the shares' generation", 100)             \
     X(AUTHORITY_DECEIVED, "node: joiner deceived", 100)                                  \
     X(AUTHORITY_JOINED, "honest: node started", 700)                                     \
     X(AUTHORITY_CRASH, "honest: node crashed", 400)                                      \
@@ -210,6 +214,13 @@
     X(AUTHORITY_RESTORED, "honest: full restore by the file's generation", 40)           \
     X(AUTHORITY_RESTORED_ACCEPTED, "honest: full restore of an accepted file", 30)       \
     X(AUTHORITY_RESUMED, "honest: resumed without data", 200)                            \
+    X(AUTHORITY_ABANDONED, "honest: rotation abandoned", 300)                            \
+    X(AUTHORITY_DECLARED_FINAL, "honest: generation declared final", 20)                 \
+    X(AUTHORITY_SAVED, "honest: share saved", 800)                                       \
+    X(AUTHORITY_SAVED_FOREIGN, "honest: the attacker's share saved", 50)                 \
+    X(AUTHORITY_FORK_NOTICED, "honest: sync stopped at a fork", 20)                      \
+    X(AUTHORITY_SHARE_DESTROYED, "honest: obsolete share destroyed", 400)                \
+    X(AUTHORITY_SHARE_GIVEN, "honest: share submitted", 400)                             \
     X(AUTHORITY_RECOVERED, "honest: shares taken", 300)                                  \
     X(AUTHORITY_PARTITION, "attack: node moved across the partition", 700)               \
     X(AUTHORITY_RECONNECTED, "attack: network healed", 600)                              \
@@ -225,6 +236,7 @@
     X(AUTHORITY_HASH_CHANGED, "attack: hash reset or replaced", 500)                     \
     X(AUTHORITY_HASH_RETURNED, "attack: hash set back", 200)                             \
     X(AUTHORITY_APPENDED_OWN, "attack: own entry appended", 400)                         \
+    X(AUTHORITY_FILLED, "attack: contract filled", 40)                                   \
     X(AUTHORITY_SKIPPED_ANY, "attack: entry skipped", 400)                               \
     X(AUTHORITY_FILE_FORGED, "attack: file forged", 200)                                 \
     X(AUTHORITY_ANONYMOUS_SHARES, "attack: anonymous shares taken", 50)                  \

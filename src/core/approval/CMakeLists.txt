@@ -1,3 +1,3 @@
 nova_module(approval
-  SOURCES approval.c roll.c
+  SOURCES approval.c member.c roll.c
   MODULES auth_base adoption replica crypto base)

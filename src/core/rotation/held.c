@@ -92,15 +92,21 @@ const struct rotation_held *rotation_pending(const struct rotation *r) {
 /* Follows the parents' hashes on chain. Any other entry cannot unwrap down to the root. An invalid entry
  * may repeat a hash, so every earlier entry with the parent's hash counts. */
 static bool descends_from_root(const struct rotation *r, uint32_t number) {
-    bool descends[GENERATION_MAX] = { false };
-    for (size_t i = 0; i < number; i++) {
-        const uint8_t *parent = r->chain.at[i].parent_hash;
-        descends[i] = generation_hash_equal(parent, r->own.root);
-        for (size_t k = i; k > 0 && !descends[i]; k--) {
-            descends[i] = descends[k - 1] && generation_hash_equal(r->chain.at[k - 1].hash, parent);
+    bool is_reached[GENERATION_MAX] = { false };
+    is_reached[number - 1] = true;
+    for (size_t i = number; i > 0; i--) {
+        const uint8_t *parent = r->chain.at[i - 1].parent_hash;
+        if (!is_reached[i - 1]) {
+            continue;
+        }
+        if (generation_hash_equal(parent, r->own.root)) {
+            return true;
+        }
+        for (size_t k = 0; k + 1 < i; k++) {
+            is_reached[k] = is_reached[k] || generation_hash_equal(r->chain.at[k].hash, parent);
         }
     }
-    return descends[number - 1];
+    return false;
 }
 
 bool rotation_is_missing(const struct rotation *r, uint32_t number) {
@@ -118,6 +124,15 @@ bool rotation_is_skipped(const struct rotation *r, uint32_t number) {
     return rotation_hash(r, number) == NULL &&
            (r->own.is_skipped[number] || (number < rotation_newest(r) && number <= r->chain.count &&
                                           descends_from_root(r, number)));
+}
+
+bool rotation_lacks_any(const struct rotation *r) {
+    for (uint32_t number = 1; number <= r->chain.count; number++) {
+        if (rotation_is_missing(r, number) || rotation_is_skipped(r, number)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 uint32_t rotation_first_missing(const struct rotation *r) {

@@ -115,7 +115,7 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
     ASSERT(confirmed->count <= GENERATION_MAX);
     r->has_chain = true;
     r->chain.count = confirmed->count;
-    memcpy(r->chain.at, confirmed->at, confirmed->count * sizeof(confirmed->at[0]));
+    memmove(r->chain.at, confirmed->at, confirmed->count * sizeof(confirmed->at[0]));
     for (size_t i = r->own.held_count; i > 0; i--) {
         struct rotation_held *held = &r->own.held[i - 1];
         if (held->is_provisional) {
@@ -139,7 +139,8 @@ static bool is_required(const struct rotation *r, const struct rotation_held *th
 }
 
 void rotation_hear(struct rotation *r, const struct rotation_report *member) {
-    if (!generation_hash_equal(member->root, r->own.root) || !rotation_shares_branch(r, member)) {
+    if (member->source != ADOPTION_FROM_ADMITTED_MEMBER ||
+        !generation_hash_equal(member->root, r->own.root) || !rotation_shares_branch(r, member)) {
         return;
     }
     bool has_all = rotation_has_pin(r);
@@ -180,6 +181,18 @@ bool rotation_is_behind(const struct rotation *r) {
     return r->heard_newest > rotation_newest(r) && !r->own.is_skipped[r->heard_newest];
 }
 
+void rotation_offer(const struct rotation_report *member, bool is_same_version,
+                    struct rotation_report *out) {
+    memcpy(out->root, member->root, sizeof(out->root));
+    out->source = member->source;
+    out->held_count = 0;
+    for (size_t i = 0; i < member->held_count; i++) {
+        if (is_same_version || member->held[i].is_used) {
+            out->held[out->held_count++] = member->held[i];
+        }
+    }
+}
+
 const struct rotation_held *rotation_wanted(const struct rotation *r,
                                             const struct rotation_report *member) {
     if (!r->has_chain || !generation_hash_equal(member->root, r->own.root)) {
@@ -195,6 +208,12 @@ const struct rotation_held *rotation_wanted(const struct rotation *r,
         }
     }
     return NULL;
+}
+
+bool rotation_is_holder(const struct rotation_report *member,
+                        const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    return member->source == ADOPTION_FROM_ADMITTED_MEMBER &&
+           rotation_report_holds(member, hash) != NULL;
 }
 
 void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],

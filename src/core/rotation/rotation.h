@@ -106,9 +106,12 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
  * have missed a rotation since, so this decides again from the latest read of the chain. */
 void rotation_note_adopted(struct rotation *r);
 
-/* Merges a member's report. Ignores a report about another root or branch. Call it again after each
- * rotation_take. */
+/* Merges a member's report. Ignores a member that is not admitted, and a report about another root or
+ * branch. Call it again after each rotation_take. */
 void rotation_hear(struct rotation *r, const struct rotation_report *member);
+/* Writes the part of the member's report that the member would hand over to this node. */
+void rotation_offer(const struct rotation_report *member, bool is_same_version,
+                    struct rotation_report *out);
 /* Returns the newest generation in the member's report that this node should fetch, or NULL. Borrowed
  * from the report. */
 const struct rotation_held *rotation_wanted(const struct rotation *r,
@@ -125,13 +128,32 @@ RC rotation_recover(struct rotation *r, enum adoption_source source,
                     const struct generation_list *entries,
                     const uint8_t secret[static GENERATION_SECRET_BYTES]);
 
+/* What is known about the shares that have yielded a secret. Its pointers are borrowed for the call. */
+struct rotation_shares {
+    uint32_t custodian_count; /* Of the build's list, like the threshold. */
+    uint32_t threshold;
+    uint32_t submitted; /* A bit for each custodian who has proved their key, and submitted one. */
+    const uint32_t *confirmed; /* By custodian: the generation that they declare genuine, or 0. */
+    /* From a share's text, or NULL. It leads from a secret that is not on chain to one that is. */
+    const struct generation_list *lineage;
+};
+/* Returns on whose authority the shares' secret is offered. */
+enum adoption_source rotation_shares_source(const struct rotation_shares *shares);
+/* Adds and uses the secret and its ancestors, as far as they are on chain, and replaces *secret with the newest of
+ * those. Fails like rotation_take. */
+RC rotation_take_shares(struct rotation *r, const struct rotation_shares *shares,
+                        uint8_t secret[static GENERATION_SECRET_BYTES]);
+
 /* How far the pending generation has spread. Both counts of voters include this node if it is one. */
 struct rotation_progress {
     uint32_t voter_count;  /* 0: the voter set is not known. */
-    uint32_t holder_count; /* Voters whose latest report passes rotation_report_holds. */
+    uint32_t holder_count; /* Voters whose latest report passes rotation_is_holder. */
     uint32_t threshold;    /* 0: the build has no custodians. */
     uint32_t fetched_count;
 };
+/* Returns true if the member's report counts towards making the generation with that hash ready. */
+bool rotation_is_holder(const struct rotation_report *member,
+                        const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Marks the generation with that hash ready, if it has spread far enough. */
 void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                             const struct rotation_progress *progress);
@@ -179,6 +201,8 @@ bool rotation_is_missing(const struct rotation *r, uint32_t number);
 /* Returns true if the node serves without that entry: the owner has skipped it, or it is on another branch
  * with a lower number than the newest. The node still accepts its shares. */
 bool rotation_is_skipped(const struct rotation *r, uint32_t number);
+/* Returns true if an entry is missing or skipped. A node that uses the root accepts shares only then. */
+bool rotation_lacks_any(const struct rotation *r);
 /* Returns the lowest number for which rotation_is_missing holds, or 0. */
 uint32_t rotation_first_missing(const struct rotation *r);
 /* Returns a generation in use that the newest secret and the chain would not bring back, or 0. That happens

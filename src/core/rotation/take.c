@@ -94,7 +94,7 @@ static RC add(struct rotation *r, const struct source *source, const uint8_t *se
                 source->member != NULL && rotation_report_vouches(source->member, child.hash);
             rotation_insert(r, &held);
             memcpy(added[(*added_count)++], child.hash, GENERATION_HASH_BYTES);
-        } else if (source->recovered != NULL && rotation_is_on_chain(r, &ours->entry)) {
+        } else if (source->member == NULL && rotation_is_on_chain(r, &ours->entry)) {
             ours->is_ready = true; /* The shares have just proved that it can be recovered. */
         }
     }
@@ -136,4 +136,39 @@ RC rotation_recover(struct rotation *r, enum adoption_source source,
                     const uint8_t secret[static GENERATION_SECRET_BYTES]) {
     const struct source shares = { .who = source, .recovered = entries };
     return take(r, &shares, secret);
+}
+
+enum adoption_source rotation_shares_source(const struct rotation_shares *shares) {
+    return (uint32_t)__builtin_popcount(shares->submitted) >= shares->threshold
+               ? ADOPTION_FROM_CUSTODIANS
+               : ADOPTION_FROM_ANYONE;
+}
+
+static bool is_confirmed(const struct rotation_shares *shares, uint32_t generation) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < shares->custodian_count; i++) {
+        count += shares->confirmed[i] == generation ? 1 : 0;
+    }
+    return count >= shares->threshold;
+}
+
+RC rotation_take_shares(struct rotation *r, const struct rotation_shares *shares,
+                        uint8_t secret[static GENERATION_SECRET_BYTES]) {
+    const enum adoption_source source = rotation_shares_source(shares);
+    const struct generation_list *lineage = shares->lineage;
+    if (is_confirmed(shares, rotation_newest(r))) {
+        r->confirmed_generation = rotation_newest(r);
+    }
+    /* Whoever knows an old secret can invent successors, which could fill the table. The text's entries therefore
+     * only lead down to those on chain. */
+    struct rc rc = rotation_recover(r, source, &r->chain, secret);
+    for (size_t i = lineage == NULL ? 0 : lineage->count; i > 0 && rc.err == E_BAD_AUTH; i--) {
+        TRY(generation_unwrap(&lineage->at[i - 1], secret, secret));
+        rc = rotation_recover(r, source, &r->chain, secret);
+    }
+    if (rc.err == E_OK && r->has_chain) {
+        /* Use the generations at once. A later read that misses an entry could otherwise drop them. */
+        rotation_note_chain(r, &r->chain);
+    }
+    return rc;
 }

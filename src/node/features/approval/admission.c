@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "approval/member.h"
 #include "audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -186,15 +187,12 @@ bool admission_admits(struct admission *admission, const struct wallet *wallet,
         return true; /* The usual case needs no view. */
     }
     admission_look(a, &view);
-    if (!generation_hash_equal(root, view.standing.root) ||
-        span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
-        return is_same_code; /* The caller chose the root, so it gets no place on the roll. */
-    }
     const bool is_known = (is_listed && scope.generation == view.standing.generation) ||
                           admission_is_recorded(a, &view, wallet);
-    if (!approval_admits(&view.standing, is_same_code, is_known)) {
-        return false;
+    const enum approval_verdict verdict =
+        approval_judge_call(&view.standing, root, is_same_code, is_known);
+    if (verdict == APPROVAL_ADMIT) {
+        admission_add(a, wallet, &view.standing, is_same_code ? "same_code" : "member");
     }
-    admission_add(a, wallet, &view.standing, is_same_code ? "same_code" : "member");
-    return true;
+    return verdict != APPROVAL_REFUSE;
 }

@@ -3,6 +3,7 @@
  * withdrawal is missing here, so a partitioned node hands nothing to other code. */
 #include <uv.h>
 
+#include "approval/member.h"
 #include "audit/audit.h"
 #include "base/clock.h"
 #include "features/approval/internal.h"
@@ -16,15 +17,9 @@
 bool admission_can_agree(const struct admission *a, const struct admission_view *view,
                          struct status *why) {
     const struct state_shared *shared = a->cfg.shared;
-    if (!view->is_serving) {
-        status_set(why, STATUS_UNAVAILABLE, "this node does not serve data");
-        return false;
-    }
-    if (!approval_may_decide(&view->standing, &view->voters, why)) {
-        return false;
-    }
+    const struct approval_node node = { &view->standing, &view->voters, view->is_serving };
     (void)state_store_lock(shared->kv);
-    bool can_agree = replica_can_agree(shared->replica, why);
+    bool can_agree = approval_can_agree(&node, shared->replica, why);
     state_store_unlock(shared->kv, false);
     return can_agree;
 }
@@ -51,8 +46,17 @@ bool admission_is_proven(const struct admission *a, const struct admission_proof
     return proof->moment != 0 && is_same_store && absence.is_proven;
 }
 
-static bool await_proof(const struct admission *a, const struct admission_view *view,
-                        struct status *why) {
+/* ---- The decision ---- */
+
+struct reading {
+    const struct admission *admission;
+    const struct admission_view *view;
+};
+
+static bool prove_cb(void *ctx, struct status *why) {
+    const struct reading *reading = ctx;
+    const struct admission *a = reading->admission;
+    const struct admission_view *view = reading->view;
     if (!admission_can_agree(a, view, why)) {
         return false;
     }
@@ -68,27 +72,15 @@ static bool await_proof(const struct admission *a, const struct admission_view *
     return true;
 }
 
-/* ---- The decision ---- */
-
-static bool judge(const struct admission *a, const struct admission_view *view,
-                  const struct approval_request *request, struct status *why) {
+static bool judge_cb(void *ctx, const struct approval_request *request, struct status *why) {
+    const struct reading *reading = ctx;
     AUTO(admission_ledger_close) struct admission_ledger ledger = { 0 };
-    struct rc rc = admission_ledger_read(a, view, &ledger);
+    struct rc rc = admission_ledger_read(reading->admission, reading->view, &ledger);
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAVAILABLE, "the approvals cannot be read: %s", err_text(rc.err));
         return false;
     }
     return approval_may_give(&ledger.rules, request, why);
-}
-
-/* The first judgement spares the members a proof for each request of unapproved code. */
-static bool is_approved(const struct admission *a, const struct admission_view *view,
-                        const struct approval_request *request, struct status *why) {
-    if (request->requester.is_verified && request->is_in_use && !view->is_serving) {
-        return admission_can_agree(a, view, why);
-    }
-    return judge(a, view, request, why) && approval_may_upgrade(&view->standing, why) &&
-           await_proof(a, view, why) && judge(a, view, request, why);
 }
 
 bool admission_may_give(struct admission *admission, const struct auth_instance *member,
@@ -107,8 +99,11 @@ bool admission_may_give(struct admission *admission, const struct auth_instance 
     request.is_in_use =
         !span_is_zero((struct span){ view.standing.root, sizeof(view.standing.root) }) &&
         keys_generation_find(a->cfg.shared->keys, view.standing.root, hash, &number);
-    bool is_same_code = approval_is_same_code(&request.giver, &request.requester);
-    if (!is_same_code && !is_approved(a, &view, &request, &refusal)) {
+    struct reading reading = { a, &view };
+    const struct approval_reader reader = { judge_cb, prove_cb, &reading };
+    const struct approval_node node = { &view.standing, &view.voters, view.is_serving };
+    const enum approval_verdict verdict = approval_judge_fetch(&node, &request, &reader, &refusal);
+    if (verdict == APPROVAL_REFUSE) {
         if (refusal.code == STATUS_UNAVAILABLE) {
             status_lead(&refusal, "the giver cannot confirm an approval: ");
         } else {
@@ -118,7 +113,8 @@ bool admission_may_give(struct admission *admission, const struct auth_instance 
         *why = refusal;
         return false;
     }
-    if (request.is_in_use) {
+    if (verdict == APPROVAL_ADMIT) {
+        const bool is_same_code = approval_is_same_code(&request.giver, &request.requester);
         admission_add(a, &member->wallet, &view.standing, is_same_code ? "same_code" : "approval");
         admission_record(a, &view, &member->wallet);
     }

@@ -2,6 +2,7 @@
 /* The periodic review of the listed members. The giver of the secret admits a joiner and records that, but the
  * giver may be of an older release, or may exit before its record is replicated. Each node therefore records
  * everybody whom it admits, and admits approved code by itself. */
+#include "approval/member.h"
 #include "base/log.h"
 #include "features/approval/internal.h"
 
@@ -31,17 +32,18 @@ static void note_waiting(struct admission_summary *summary, const struct auth_in
 static bool consider(struct review *r, const struct auth_instance *member) {
     struct admission *a = r->admission;
     struct approval_evidence evidence;
-    struct approval_tally tally;
     a->cfg.find_cb(a->cfg.ctx, &member->wallet, &evidence);
-    if (!evidence.is_verified) {
+    const bool is_proven = r->is_proven && wallet_equal(&a->candidate, &member->wallet);
+    const enum approval_step step =
+        approval_review(&r->ledger.rules, &r->view.standing, &evidence, is_proven);
+    if (step == APPROVAL_STEP_IGNORE) {
         return false;
     }
-    approval_count(&r->ledger.rules, evidence.measurement, &tally);
-    if (tally.approved_until_unix_s != 0) {
-        if (r->is_proven && wallet_equal(&a->candidate, &member->wallet)) {
-            admission_add(a, &member->wallet, &r->view.standing, "approval");
-            return true;
-        }
+    if (step == APPROVAL_STEP_ADMIT) {
+        admission_add(a, &member->wallet, &r->view.standing, "approval");
+        return true;
+    }
+    if (step == APPROVAL_STEP_PROVE) {
         r->has_candidate = true;
         r->candidate = member->wallet;
     }
@@ -72,8 +74,7 @@ void admission_review(struct admission *admission, const struct wallet *self,
     struct review r = { .admission = a, .summary.threshold = a->cfg.custodians->needed };
     admission_look(a, &r.view);
     admission_take_gifts(a, r.view.standing.root);
-    bool can_agree =
-        admission_can_agree(a, &r.view, &why) && approval_may_upgrade(&r.view.standing, &why);
+    bool can_agree = admission_can_agree(a, &r.view, &why);
     r.is_proven = can_agree && admission_is_proven(a, &a->proof) &&
                   span_equal((struct span){ r.view.incarnation, STORE_WRITER_BYTES },
                              (struct span){ a->proof.incarnation, STORE_WRITER_BYTES });

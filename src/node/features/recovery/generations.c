@@ -33,8 +33,8 @@ void recovery_read_generations(const struct recovery *r, const uint8_t root[stat
     for (uint32_t number = 1; number <= rotation->chain.count; number++) {
         out->missing = rotation_is_missing(rotation, number) ? number : out->missing;
         out->is_skipped[number] = rotation_is_skipped(rotation, number);
-        out->lacks_any = out->lacks_any || out->missing != 0 || out->is_skipped[number];
     }
+    out->lacks_any = rotation_lacks_any(rotation);
     keys_rotation_unlock(r->cfg.shared->keys, rotation);
 }
 
@@ -75,26 +75,6 @@ RC recovery_lacking_hashes(const struct recovery *r, struct writer *out) {
 
 /* ---- Adding ---- */
 
-/* Whoever knows an old secret can invent successors. They could fill the node's table, so only the entries on
- * chain are passed to core/rotation. The text's entries only lead down to them. */
-static RC recover(struct rotation *rotation, enum adoption_source source,
-                  const struct generation_list *lineage, uint8_t *secret) {
-    struct rc rc = rotation_recover(rotation, source, &rotation->chain, secret);
-    for (size_t i = lineage == NULL ? 0 : lineage->count; i > 0 && rc.err == E_BAD_AUTH; i--) {
-        TRY(generation_unwrap(&lineage->at[i - 1], secret, secret));
-        rc = rotation_recover(rotation, source, &rotation->chain, secret);
-    }
-    return rc;
-}
-
-static bool is_confirmed(const struct recovery *r, uint32_t generation) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < r->cfg.custodians.count; i++) {
-        count += r->confirmed_generations[i] == generation ? 1 : 0;
-    }
-    return count >= r->cfg.custodians.needed;
-}
-
 /* Replaces a held secret with generation 0. */
 static RC descend(const struct rotation *rotation, struct generation_list *scratch,
                   uint8_t *secret) {
@@ -107,19 +87,11 @@ static RC descend(const struct rotation *rotation, struct generation_list *scrat
     return OK;
 }
 
-RC recovery_unwrap(struct recovery *r, enum adoption_source source,
-                   const struct generation_list *lineage, uint8_t secret[static KDF_MASTER_BYTES]) {
+RC recovery_unwrap(struct recovery *r, const struct rotation_shares *shares,
+                   uint8_t secret[static KDF_MASTER_BYTES]) {
     struct rotation *rotation = lock(r, r->wanted);
     ENSURE(rotation != NULL, NOMEM);
-    if (is_confirmed(r, rotation_newest(rotation))) {
-        rotation->confirmed_generation = rotation_newest(rotation);
-    }
-    struct rc rc = recover(rotation, source, lineage, secret);
-    if (rc.err == E_OK && rotation->has_chain) {
-        /* Use the generations at once. A later read that misses an entry could otherwise drop them. */
-        r->scratch = rotation->chain;
-        rotation_note_chain(rotation, &r->scratch);
-    }
+    struct rc rc = rotation_take_shares(rotation, shares, secret);
     rc = rc.err == E_OK ? descend(rotation, &r->scratch, secret) : rc;
     keys_rotation_unlock(r->cfg.shared->keys, rotation);
     return rc;

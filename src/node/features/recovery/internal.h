@@ -4,11 +4,11 @@
 
 #include <pthread.h>
 
-#include "adoption/adoption.h"
 #include "auth_base/bucket.h"
 #include "features/recovery/challenge.h"
 #include "features/recovery/recovery.h"
 #include "features/recovery/sets.h"
+#include "rotation/rotation.h"
 
 _Static_assert(RECOVERY_CHALLENGE_BYTES_MAX >= CHALLENGE_FILE_BYTES, "a challenge fits");
 _Static_assert(RECOVERY_SHARE_BYTES_MAX >= SHARE_KEY_BYTES + AGE_OVERHEAD_BYTES_MAX,
@@ -98,11 +98,11 @@ bool recovery_find_generation(const struct recovery *r, const uint8_t root[stati
 /* Appends the hashes of the entries that are missing or skipped. TOO_BIG. The caller holds the mutex. */
 RC recovery_lacking_hashes(const struct recovery *r, struct writer *out);
 /* Adds a recovered secret and its ancestors to the node's generations, as far as they are on chain, and
- * replaces *secret with generation 0. The lineage, which may be NULL, leads from a secret that is not on
- * chain to one that is. The caller holds the mutex, and wipes the secret. BAD_AUTH: nothing leads to the
+ * replaces *secret with generation 0.
+ * The caller holds the mutex, and wipes the secret. BAD_AUTH: nothing leads to the
  * wanted generation 0. DENIED: core/adoption refuses it from this source. QUOTA, NOMEM, CRYPTO. */
-RC recovery_unwrap(struct recovery *r, enum adoption_source source,
-                   const struct generation_list *lineage, uint8_t secret[static KDF_MASTER_BYTES]);
+RC recovery_unwrap(struct recovery *r, const struct rotation_shares *shares,
+                   uint8_t secret[static KDF_MASTER_BYTES]);
 
 /* ---- join.c. The caller holds the mutex. ---- */
 

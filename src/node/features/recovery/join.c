@@ -89,9 +89,9 @@ void recovery_prune(struct recovery *r) {
 
 /* ---- Combining ---- */
 
-/* Counts the listed custodians who have submitted a share of a secret in r->joined. A text's own threshold proves
+/* Returns the custodians who have submitted a share of a secret in r->joined. A text's own threshold proves
  * nothing. Nor does a combination, because one custodian can fit a share to another share that has leaked. */
-static enum adoption_source source_of(const struct recovery *r, const uint8_t *hash) {
+static uint32_t submitters_of(const struct recovery *r, const uint8_t *hash) {
     const struct custodians *custodians = &r->cfg.custodians;
     const struct shares_given *given = &r->vault->given;
     uint32_t bits = share_sets_submitters(&r->sets, hash);
@@ -104,8 +104,7 @@ static enum adoption_source source_of(const struct recovery *r, const uint8_t *h
         }
     }
     secret_wipe(made, sizeof(made));
-    return (uint32_t)__builtin_popcount(bits) >= custodians->needed ? ADOPTION_FROM_CUSTODIANS
-                                                                    : ADOPTION_FROM_ANYONE;
+    return bits;
 }
 
 /* Uses the secret that shares_join has added to r->joined, and releases it there. */
@@ -113,17 +112,22 @@ static RC use(struct recovery *r, const uint8_t *hash, const struct generation_l
     uint8_t secret[KDF_MASTER_BYTES];
     const bool is_there = keys_ring_copy(r->joined, hash, secret);
     ASSERT(is_there);
-    const enum adoption_source source = source_of(r, hash);
+    const struct rotation_shares shares = { .custodian_count = r->cfg.custodians.count,
+                                            .threshold = r->cfg.custodians.needed,
+                                            .submitted = submitters_of(r, hash),
+                                            .confirmed = r->confirmed_generations,
+                                            .lineage = lineage };
     keys_ring_drop(r->joined, hash);
     const bool needs_root = !recovery_has_root(r);
     struct rc rc = needs_root ? random_bytes(r->hold, sizeof(r->hold)) : OK;
     if (rc.err == E_OK && !generation_hash_equal(hash, r->wanted)) {
-        rc = recovery_unwrap(r, source, lineage, secret);
+        rc = recovery_unwrap(r, &shares, secret);
     }
     if (rc.err == E_DENIED) {
         /* Event rotation.refused: The node refused a generation that custodians supplied. See
          * docs/operators/runbooks/generations.md. */
-        LOG_LIMITED(WARN, "rotation.refused", "source=%s", adoption_source_name(source));
+        LOG_LIMITED(WARN, "rotation.refused", "source=%s",
+                    adoption_source_name(rotation_shares_source(&shares)));
     }
     if (rc.err == E_OK && needs_root) {
         uint8_t added[KEYS_HASH_BYTES];

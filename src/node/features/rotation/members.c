@@ -92,9 +92,7 @@ void rotator_locked_hear(struct rotator *self) {
         return;
     }
     for (const struct rotator_member *m = self->members; m != NULL; m = m->next) {
-        if (m->is_trusted) {
-            rotation_hear(r, &m->report);
-        }
+        rotation_hear(r, &m->report);
     }
     keys_rotation_unlock(self->cfg.shared->keys, r);
 }
@@ -129,21 +127,6 @@ static const struct auth_instance *instance_of(const struct rotator *self,
     return NULL;
 }
 
-/* Writes to self->offer what this node may request from the member. A member of another version sends only
- * generations in use. */
-static void make_offer(struct rotator *self, const struct rotator_member *m, bool is_same_version) {
-    struct rotation_report *offer = &self->offer;
-    memcpy(offer->root, m->report.root, sizeof(offer->root));
-    offer->source = m->report.source;
-    offer->held_count = 0;
-    for (size_t i = 0; i < m->report.held_count; i++) {
-        const struct rotation_held *held = &m->report.held[i];
-        if (is_same_version || held->is_used) {
-            offer->held[offer->held_count++] = *held;
-        }
-    }
-}
-
 /* Returns the member to ask for *wanted, or NULL. It prefers the member that was asked least recently. */
 static const struct auth_instance *locked_choose(struct rotator *self,
                                                  struct generation_entry *wanted) {
@@ -159,7 +142,7 @@ static const struct auth_instance *locked_choose(struct rotator *self,
         if (instance == NULL || m->fetch_at_ms > (best == NULL ? now_ms : best->fetch_at_ms)) {
             continue;
         }
-        make_offer(self, m, instance->version_id == self->version_id);
+        rotation_offer(&m->report, instance->version_id == self->version_id, &self->offer);
         const struct rotation_held *held = rotation_wanted(r, &self->offer);
         if (held != NULL) {
             best = m;
@@ -168,7 +151,7 @@ static const struct auth_instance *locked_choose(struct rotator *self,
         }
     }
     if (best != NULL) {
-        make_offer(self, best, giver->version_id == self->version_id);
+        rotation_offer(&best->report, giver->version_id == self->version_id, &self->offer);
     }
     keys_rotation_unlock(self->cfg.shared->keys, r);
     return giver;

@@ -8,7 +8,7 @@
 static bool holds(const struct rotator *self, const struct wallet *voter, const uint8_t *hash) {
     for (const struct rotator_member *m = self->members; m != NULL; m = m->next) {
         if (wallet_equal(&m->wallet, voter)) {
-            return m->is_trusted && rotation_report_holds(&m->report, hash) != NULL;
+            return rotation_is_holder(&m->report, hash);
         }
     }
     return false;
