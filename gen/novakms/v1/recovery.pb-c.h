@@ -347,9 +347,9 @@ struct  Novakms__V1__GiveShareRequest
   uint32_t share_number;
   /*
    * The number of a generation that the custodian declares genuine, or 0. Send it only if `newest_hash`
-   * matches the custodian's own records. With approval on, a share of a lower generation on another branch
-   * needs a threshold of custodians who name the node's newest, unless they have recovered the newest on
-   * this node.
+   * matches the custodian's own records. With approval on, a share of a generation on another branch
+   * needs a threshold of custodians who name the node's newest. Nodes of 0.4.0 waive that if the
+   * custodians have recovered the newest on that node.
    */
   uint32_t confirmed_generation;
 };
