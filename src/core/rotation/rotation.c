@@ -313,6 +313,21 @@ RC rotation_skip(struct rotation *r, uint32_t number,
 
 /* ---- The custodians' declaration ---- */
 
+/* Returns true if a member has used a descendant of the newest generation. A node that was behind may also have heard
+ * of another branch. The contract must be full. */
+static bool has_heard_successor(const struct rotation *r) {
+    const uint32_t newest = rotation_newest(r);
+    if (r->heard_newest <= newest) {
+        return false;
+    }
+    const uint8_t *hash = r->chain.at[r->heard_newest - 1].hash;
+    for (uint32_t number = r->heard_newest; number > newest; number--) {
+        const struct generation_entry *entry = &r->chain.at[number - 1];
+        hash = generation_hash_equal(entry->hash, hash) ? entry->parent_hash : hash;
+    }
+    return generation_hash_equal(hash, rotation_report_newest(&r->own));
+}
+
 /* Custodians name the generation that stays, not the entries that are void. Their word is therefore of no use on a
  * node that an attacker keeps on a retired generation, or has led onto another branch. */
 RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
@@ -328,7 +343,7 @@ RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENE
                     "replace the node if the record is right",
                     newest);
     }
-    if (r->heard_newest > newest || rotation_pending(r) != NULL || !rotation_has_pin(r)) {
+    if (has_heard_successor(r) || rotation_pending(r) != NULL || !rotation_has_pin(r)) {
         return FAIL(why, INVALID,
                     "a generation after %u is pending, pinned, or used by a member; this node must "
                     "switch to it first",
@@ -341,6 +356,7 @@ RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATI
                           struct status *why) {
     TRY(rotation_check_final(r, hash, why));
     memcpy(r->final, hash, sizeof(r->final));
+    r->heard_newest = rotation_newest(r);
     for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
         r->own.is_skipped[number] = r->own.is_skipped[number] || rotation_is_missing(r, number);
     }
