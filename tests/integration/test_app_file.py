@@ -562,6 +562,25 @@ def test_a_new_file_changes_no_existing_key_after_a_loss(world: World, old: Made
     assert run("public-key", "same", "--format", "address", *options).stdout.strip() == address
 
 
+def test_a_copied_declaration_rotates_no_existing_key(world: World, old: Made) -> None:
+    world.direct.CreateKey("behind", type="KEY_TYPE_SECP256K1", generation=1)
+    model = world.dir / "model.app"
+    for name, status, newest in ("behind", 125, 1), ("absent", 0, 2):
+        model.write_text("format=1\nderive_kdf=nova-v2\n"
+                         f"key='{name} secp256k1 versions=1-2 current=2'\n")
+        options = world.options([])
+        run("app", "key", "sync", "--like", model, *options[:2])
+        run("app", "key", "add", "later", "--type", "age", *options[:2])  # It rewrites all notes.
+        done = test_agent_parent.run(*options, "--", "true")
+        assert (done.returncode, "app init --from" in done.stderr) == (status, status != 0), done.stderr
+        assert world.direct.DescribeKey(name).key.newest_version == newest
+
+    options = world.options([])  # A deliberate rotation of that key is no mistake.
+    for words in "add behind --type secp256k1", "rotate behind", "activate behind":
+        run("app", "key", *words.split(), *options[:2])
+    assert test_agent_parent.run(*options, "--", "true").returncode == 0
+
+
 def test_a_public_key_returns_without_a_call_that_uses_it(world: World, old: Made) -> None:
     """The key before it shows that the periodic review is not the cause."""
     def versions() -> dict[str, int]:

@@ -217,7 +217,7 @@ def test_two_deployments_share_their_declarations() -> None:
     ctl("app key add users --type secp256k1 --per-user --app staging")
     like = f"app init --like staging --cluster kms.cluster --signer 1={B}"
     assert "same application" in ctl(f"{like} --app-id 7", USAGE)
-    ctl(f"{like} --app-id 1001")
+    assert "even only to derive keys" in ctl(f"{like} --app-id 1001")
     ctl("app init --like staging --app local")
     ctl("app check --like staging --app local")
     for change in "add a --type age", "rotate users", "activate users", "retire users --version 1":

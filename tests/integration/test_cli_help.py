@@ -26,7 +26,7 @@ OPTIONS = {
     "get": f"{CALLER} consistent format key-format out proven-absence",
     "delete": f"{CALLER} durability if-version key-format",
     "list": f"{CALLER} key-format limit prefix",
-    "batch": f"{CALLER} consistent durability format generation kdf key-format or-same",
+    "batch": f"{CALLER} app consistent durability format generation kdf key-format or-same",
     "app init": f"{NODES} app app-id signer new like from kdf generation current",
     "app pin": f"{NODES} app app-id signer",
     "app show": "app",

@@ -64,6 +64,20 @@ def test_commands_agree_with_the_agent(node: Node) -> None:
     ctl(node, f"key rotate users {APP}", code=USAGE, says="app key rotate users")
 
 
+def test_derived_keys_follow_the_file_unless_a_kdf_is_named(node: Node) -> None:
+    def batch(options: str, says: str = "") -> list[str]:
+        items = b'[{"path": "disk"}, {"path": "disk", "kdf": "nova-v1"}]'
+        output = ctl(node, f"batch derive - {options}", items, says=says)
+        return [item["key"] for item in json.loads(output)["items"]]
+
+    first, second = (ctl(node, f"derive disk --kdf nova-v{number}") for number in (1, 2))
+    assert ctl(node, f"derive disk {APP} --kdf nova-v1") == first
+    assert batch(APP) == [second, first]
+    assert batch("", says=APP) == batch(f"{APP} --kdf nova-v1") == [first, first]
+    ctl(node, "batch put -", b'[{"key": "a", "value": "b"}]')
+    ctl(node, f"batch get - {APP}", b'[{"key": "a"}]', USAGE, "only for batch derive")
+
+
 def test_ids_follow_the_vectors(node: Node) -> None:
     os.unlink("novakms.app")
     for case in json.loads((ROOT / "tests/vectors/user-ids.json").read_text())["cases"]:
@@ -111,4 +125,10 @@ def test_a_verifier_accepts_only_the_files_key(node: Node, tmp_path: pathlib.Pat
                             (key, binding(ADDRESS, 1), "no longer pins")):
         app_file(tmp_path, line, settings=pin)
         ctl(None, verify, current, USAGE, says)
+    ctl(None, f"{verify} --signer 0={signer}", current, USAGE, "another cluster")
+    registry = json.loads(current)["kms_registry"]
+    pin = binding(ADDRESS, 1).replace(f"kms_registry={ADDRESS}", f"kms_registry={registry}")
+    app_file(tmp_path, key, settings=pin)
     ctl(None, f"{verify} --signer 0={signer}", current)
+    app_file(tmp_path, key, settings=pin.replace("chain_id=", "chain_id=1"))
+    ctl(None, f"{verify} --signer 0={signer}", current, USAGE, "another cluster")

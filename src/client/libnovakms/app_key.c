@@ -275,7 +275,10 @@ bool app_key_replaces(const struct app_key *key, const struct app_key *record,
     /* A later change may be the work of a later file, from which this image is a rollback. */
     const bool was_rotated = info->changed_unix_ms < key->note.added_unix_ms &&
                              record->newest_version > key->current_version;
-    return was_rotated || app_key_find_conflict(key, record, key->retired_version) != 0;
+    /* A declaration that comes from another deployment brings that deployment's rotations. */
+    const bool would_rotate = record->newest_version < key->note.first_version;
+    return was_rotated || would_rotate ||
+           app_key_find_conflict(key, record, key->retired_version) != 0;
 }
 
 void app_key_correct(const struct app_key *key, const struct app_key *record, struct app_key *out) {

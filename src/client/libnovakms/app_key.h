@@ -26,6 +26,7 @@ struct app_note {
     uint32_t newest_version; /* When the key last got a version, or the pin last moved. */
     uint32_t pin;            /* The file's signer_generation at that time. */
     uint64_t added_unix_ms;  /* When the key was declared as new to the cluster. 0: it was not. */
+    uint32_t first_version;  /* The current version at that time. 0 if not noted. */
     size_t line;
 };
 
@@ -65,7 +66,7 @@ RC app_key_of_record(const Novakms__V1__KeyInfo *record, struct app_key *out, st
 uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *record,
                                uint32_t ignored);
 /* Returns true if the key was declared as new, but the cluster had it already, with another type or generation or with
- * a later version in use. No loss of data explains that. `record` is app_key_of_record of `info`. */
+ * another version in use. No loss of data explains that. `record` is app_key_of_record of `info`. */
 bool app_key_replaces(const struct app_key *key, const struct app_key *record,
                       const Novakms__V1__KeyInfo *info);
 /* Sets *out to the key with the record's type, visibility and versions. */

@@ -44,6 +44,9 @@ static RC read_note(struct span words, size_t line, struct app_file *file) {
     TRY(take_number(&words, "pin=", GENERATION_MAX, &note.pin));
     TRY(take_value(&words, "added=", &added));
     TRY(bytes_parse_decimal(added, UINT64_MAX, &note.added_unix_ms));
+    if (span_has_prefix(text_trim(words), SPAN_LIT("first="))) {
+        TRY(take_number(&words, "first=", NAMED_KEY_VERSION_MAX, &note.first_version));
+    }
     const struct app_key *key = app_file_find(file, name);
     if (key != NULL) {
         ENSURE(key->note.line == 0 && note.newest_version != 0, MALFORMED);
@@ -97,8 +100,13 @@ const char *app_notes_format(const struct app_file *file, const struct app_key *
         (void)snprintf(text, APP_NOTE_BYTES, START " pin=%" PRIu32, file->noted_pin);
         return file->noted_pin == 0 ? NULL : text;
     }
+    char first[sizeof(" first=4294967295")] = "";
+    if (key->note.first_version > 1) {
+        (void)snprintf(first, sizeof(first), " first=%" PRIu32, key->note.first_version);
+    }
     (void)snprintf(text, APP_NOTE_BYTES,
-                   START " key=%s newest=%" PRIu32 " pin=%" PRIu32 " added=%" PRIu64, key->name,
-                   key->note.newest_version, key->note.pin, key->note.added_unix_ms);
+                   START " key=%s newest=%" PRIu32 " pin=%" PRIu32 " added=%" PRIu64 "%s",
+                   key->name, key->note.newest_version, key->note.pin, key->note.added_unix_ms,
+                   first);
     return key->note.newest_version == 0 ? NULL : text;
 }

@@ -2,11 +2,12 @@
 /* The notes of an application file, which reveal two mistakes that its entries cannot show:
  *
  *     #novakms: pin=1
- *     #novakms: key=users newest=2 pin=1 added=1798623573000
+ *     #novakms: key=users newest=2 pin=1 added=1798623573000 first=2
  *
  * A move of the pin renews every key's note, so a version with an outdated note was merged in from a branch that still
- * had the former pin. A record that is older than `added` is an existing key. Notes select no key. They are comments,
- * so that agents of release 0.4.0 can read the file. Pure, any thread. */
+ * had the former pin. A record that is older than `added` is an existing key. `first` is the version that was current
+ * then, unless that was 1. Notes select no key. They are comments, so that agents of release 0.4.0 can read the file.
+ * Pure, any thread. */
 #pragma once
 
 #include "libnovakms/app_file.h"

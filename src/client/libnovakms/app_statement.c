@@ -86,6 +86,14 @@ static RC read_statement(struct novakms_span json, const struct novakms_verify_a
     plain.signer = args->signer != NULL ? args->signer : wallet_format(&file.signer, signer);
     plain.app_id = file.is_bound ? file.app_id : args->app_id;
     ENSURE(novakms_statement_read(json, &plain, out, why->text) == NOVAKMS_OK, INVALID);
+    /* The file's own signer proves the cluster. The caller's may be that of staging. */
+    const struct span registry = { out->kms_registry, sizeof(out->kms_registry) };
+    if (file.is_bound && args->signer != NULL &&
+        (out->chain_id != file.chain_id ||
+         !span_equal(registry, wallet_span(&file.kms_registry)))) {
+        return FAIL(why, INVALID,
+                    "The statement is from another cluster than the application file names.");
+    }
     return app_statement_match(&expected, out, why);
 }
 

@@ -72,6 +72,8 @@ static struct refusal {
     { "non_breaking_space", KEY("a\xc2\xa0p256 versions=1 current=1"),
       "line 3: the key has a character" },
     { "damaged_note", BOUND "#novakms: key=a newest=x\n", "line 11 is a note" },
+    { "damaged_first", BOUND "#novakms: key=a newest=2 pin=0 added=1 first=x\n",
+      "line 11 is a note" },
     { "note_after_signer", BOUND "#novakms: pin=3\n", "line 11 is a note" },
     { "version_after_note",
       BOUND "#novakms: pin=2\n#novakms: key=a newest=1 pin=2 added=0\n"

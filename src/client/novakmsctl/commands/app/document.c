@@ -139,6 +139,7 @@ enum ctl_exit ctl_document_add(struct ctl_document *doc, const struct app_key *k
 
 void ctl_document_date(const struct app_file *file, struct app_key *key) {
     key->note.added_unix_ms = clock_unix_ms();
+    key->note.first_version = key->current_version;
     app_notes_renew(file, key);
 }
 

@@ -173,9 +173,6 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
     } else if (o->app.from == NULL) {
         printf("Next: add a key, and commit the file.\n  ");
         ctl_app_put_command(stdout, doc, "key add NAME --type TYPE");
-        printf("\nIf the application already uses Nova KMS, even only to derive keys, this file "
-               "would change its\n"
-               "keys. In that case delete it, and run `novakmsctl app init --from`.");
     } else {
         printf("It has the listing's %zu key%s. Disabled versions are retired in it.\n",
                doc->file.key_count, doc->file.key_count == 1 ? "" : "s");
@@ -193,6 +190,11 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
         }
         printf("Next: review the file, commit it, and start the agent with --app.\n  ");
         ctl_app_put_command(stdout, doc, "show");
+    }
+    if (o->app.from == NULL) {
+        printf("\nIf the application already uses Nova KMS, even only to derive keys, this file "
+               "would change its\n"
+               "keys. In that case delete it, and run `novakmsctl app init --from`.");
     }
     printf("\n");
 }

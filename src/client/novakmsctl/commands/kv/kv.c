@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 
@@ -33,13 +32,6 @@ enum ctl_exit ctl_derive(const struct ctl_options *o, struct novakms *client) {
         .kdf = o->kv.kdf,
         .generation = o->generation.number,
     };
-    const struct app_file *file = ctl_running_app();
-    if (file != NULL && !o->kv.has_kdf && file->derive_kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2) {
-        args.kdf = NOVAKMS_KDF_NOVA_V2;
-    }
-    if (file != NULL && !o->generation.is_given) {
-        args.generation = file->derive_generation;
-    }
     if (o->kv.context != NULL) {
         args.context = novakms_text(o->kv.context);
     }

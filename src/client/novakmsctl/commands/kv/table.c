@@ -5,6 +5,7 @@
 #include "novakmsctl/commands/kv/kv.h"
 #include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/run.h"
 #include "novakmsctl/common/shared_options.h"
 
 static bool parse_length(const char *text, void *field) {
@@ -90,6 +91,18 @@ static bool is_batch_put(const struct ctl_options *o) {
     return strcmp(o->operands[0], "put") == 0;
 }
 
+static enum ctl_exit call_with_defaults(const struct ctl_options *o, struct novakms *client) {
+    const struct app_file *file = ctl_running_app();
+    struct ctl_options filled = *o;
+    if (file != NULL && !o->kv.has_kdf && file->derive_kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2) {
+        filled.kv.kdf = NOVAKMS_KDF_NOVA_V2;
+    }
+    if (file != NULL && !o->generation.is_given) {
+        filled.generation.number = file->derive_generation;
+    }
+    return o->command->call(&filled, client);
+}
+
 static enum ctl_exit run_derive(const struct ctl_options *o) {
     AUTO(app_file_close) struct app_file file = { 0 };
     const char *path = o->app.path == NULL ? ctl_nearby_read(&file) : NULL;
@@ -100,7 +113,18 @@ static enum ctl_exit run_derive(const struct ctl_options *o) {
                  "use them, add --app %s",
                  path);
     }
-    return ctl_run_as_app(o, ctl_derive, CTL_IDENTITY_CALLS);
+    return ctl_run_as_app(o, call_with_defaults, CTL_IDENTITY_CALLS);
+}
+
+static enum ctl_exit run_batch(const struct ctl_options *o) {
+    if (strcmp(o->operands[0], "derive") == 0) {
+        return run_derive(o);
+    }
+    if (o->app.path != NULL) {
+        ctl_complain("--app is only for batch derive.");
+        return CTL_USAGE;
+    }
+    return ctl_run_call(o, ctl_batch, CTL_IDENTITY_CALLS);
 }
 
 static const struct ctl_option_use derive_options[] = {
@@ -151,6 +175,7 @@ static const struct ctl_option_use list_options[] = {
 };
 
 static const struct ctl_option_use batch_options[] = {
+    { .name = "app", .help = "Derive with the cluster and the defaults of this application file." },
     { .name = "format",
       .help = "How values and derived keys are encoded. By default, put reads text, get writes "
               "base64 and derive writes hex." },
@@ -178,6 +203,7 @@ static const struct ctl_command commands[] = {
         .options = derive_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = check_raw_json,
+        .call = ctl_derive,
         .run = run_derive,
     },
     {
@@ -246,7 +272,7 @@ static const struct ctl_command commands[] = {
         .options = batch_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_batch,
-        .identity = CTL_IDENTITY_CALLS,
+        .run = run_batch,
         .needs_anchors = is_batch_put,
     },
 };
