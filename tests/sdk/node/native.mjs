@@ -176,3 +176,10 @@ test("a client without a file has no current version", async () => {
   await assert.rejects(kms.wallet("users", 42), /connect/);
   await assert.rejects(kms.signer("users"), /version: must be/);
 });
+
+test("an inherited expectedPublicKey is checked", async () => {
+  await kms.createKey("inherited", "ed25519");
+  const options = Object.create({ version: 1, expectedPublicKey: new Uint8Array(32) });
+  await assert.rejects(kms.signer("inherited", 1, options), /expected public key/);
+  await assert.rejects(kms.signer("inherited", options), /expected public key/);
+});

@@ -477,13 +477,13 @@ export class KeyClient {
     checkOptions(options, "version", "expectedPublicKey");
     if (!this.channel.hasApp)
       throw new KmsError("FAILED_PRECONDITION", "wallet() needs a client from connect()");
-    const { version = 0, signal, timeoutMs = 1 } = options;
+    const { version = 0, expectedPublicKey, signal, timeoutMs = 1 } = options;
     const child = userKey(name, user);
     const cache = !signal?.aborted && timeoutMs > 0 ? this.channel.wallets : undefined;
     const known = cache?.find(child, uint32("version", version), expectedKey(options));
     if (known) return walletOf(signerOf(this, child, known));
     try {
-      const { version: _, ...rest } = options;
+      const rest = { expectedPublicKey, signal, timeoutMs: options.timeoutMs };
       const signer = await this.signer(child, version, rest);
       cache?.add(child, version, signer.publicKey);
       return walletOf(signer);
@@ -504,11 +504,13 @@ export class KeyClient {
     options: SignerOptions = {},
   ): Promise<Signer & SchnorrMethods> {
     checkOptions(options, "expectedPublicKey");
-    const given = typeof version === "object" && version !== null ? version : { version };
-    checkOptions<WalletOptions>(given, "version", "expectedPublicKey");
-    const all = { ...options, ...given };
-    const expected = expectedKey(all);
-    const { version: wanted = this.channel.hasApp ? 0 : undefined, timeoutMs, signal } = all;
+    const given: WalletOptions =
+      typeof version === "object" && version !== null ? version : { version };
+    checkOptions(given, "version", "expectedPublicKey");
+    // A spread would drop an inherited expectedPublicKey, such as a getter of a class.
+    const expected = expectedKey(given) ?? expectedKey(options);
+    const { version: wanted = this.channel.hasApp ? 0 : undefined } = given;
+    const { timeoutMs = options.timeoutMs, signal = options.signal } = given;
     const key = await this.getPublicKey(name, {
       version: uint32("version", wanted),
       timeoutMs,
