@@ -102,6 +102,23 @@ def test_old_shares_stay_until_a_new_one_is_spare(world: World, users: list[User
     first.share().unlink()
 
 
+def test_an_outdated_copy_is_not_the_folder(users: list[User]) -> None:
+    """With only generation 0, it would accept any branch."""
+    user = users[2]
+    for path in user.shares.glob("*-generation-1-*"):
+        path.unlink()
+    assert "or the newest one" in user.run(*SYNC, code=1).stderr
+    assert not list(user.shares.glob("*-generation-1-*"))
+    assert "fetched again" in user.run(*SYNC, "--out", "shares", code=1).stderr
+    assert user.share(1).exists()
+
+
+def test_a_successor_replaces_the_remembered_share(users: list[User]) -> None:
+    user = users[1]  # Their last sync was under generation 0, whose share is gone.
+    user.fetch()
+    assert user.run(*SYNC).stdout.endswith(NOTHING)
+
+
 def test_code_does_not_confirm_its_own_approval(world: World, users: list[User]) -> None:
     user, code = users[2], world.measurement(2)
     world.cluster.net.enroll_version(KMS_APP_ID)

@@ -103,13 +103,18 @@ def test_named_files_recover_both_branches(cluster: Cluster, tmp_path: pathlib.P
     users[0].run("recovery", "resume", "--yes", "--identity", cluster.net.dir / "owner.key")
 
 
-def test_a_folder_with_a_detached_share_still_syncs(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+def test_a_forked_folder_syncs_but_needs_a_decision(cluster: Cluster, tmp_path: pathlib.Path) -> None:
     for number in 1, 2, 3:
         user = custodian(cluster, tmp_path, number)
-        done = sync(user)
+        done = sync(user, 1)  # An unattended custodian's alert depends on this status.
+        assert "Decide: " + FORKED in done.stdout and "are obsolete" not in done.stdout
         assert "saved and checked" in done.stdout and "needs a share's file" in done.stderr
     assert eventually("it is confirmed", lambda: json.loads(user.fetch("--json").stdout)["obsolete"],
                       every_s=0.5) == ["shares/share-3.age"]
+    assert "are obsolete" not in sync(user, 1).stdout
+    for path in user.shares.glob("*-generation-1-*"):
+        path.rename(user.home / path.name)
+    assert "Decide: destroy" in sync(user, 1).stdout
 
 
 def test_no_share_of_another_branch_is_saved(cluster: Cluster, tmp_path: pathlib.Path) -> None:

@@ -2,7 +2,7 @@
 /* Keeps a custodian's shares to one line of descent (custody.h). */
 #include "custody/custody.h"
 
-static bool yields(const struct custody_share *share, const uint8_t *hash) {
+bool custody_yields(const struct custody_share *share, const uint8_t *hash) {
     for (size_t i = 0; share->generation != 0 && i < share->lineage->count; i++) {
         if (generation_hash_equal(share->lineage->at[i].parent_hash, hash)) {
             return true;
@@ -12,7 +12,7 @@ static bool yields(const struct custody_share *share, const uint8_t *hash) {
 }
 
 bool custody_descends(const struct custody_share *share, const struct custody_share *ancestor) {
-    return ancestor->generation == 0 || yields(share, ancestor->hash);
+    return ancestor->generation == 0 || custody_yields(share, ancestor->hash);
 }
 
 bool custody_is_same_line(const struct custody_share *a, const struct custody_share *b) {
@@ -76,7 +76,7 @@ static bool leads_to(const struct generation_list *chain, const uint8_t *root, c
 bool custody_may_give(const struct custody_share *share, const struct generation_list *chain,
                       const uint8_t *root, const uint8_t *newest) {
     if (share != NULL) {
-        return yields(share, newest) || leads_to(chain, root, newest, share->hash);
+        return custody_yields(share, newest) || leads_to(chain, root, newest, share->hash);
     }
     /* The share may be of any generation. */
     for (size_t i = 0; i < chain->count; i++) {

@@ -24,6 +24,8 @@ struct custody_folder {
     size_t count;
 };
 
+/* Returns true if the hash is that of the share's generation, or of an ancestor. */
+bool custody_yields(const struct custody_share *share, const uint8_t *hash);
 /* Returns true if `share` also yields the generation of `ancestor`, which may be its own. */
 bool custody_descends(const struct custody_share *share, const struct custody_share *ancestor);
 /* Returns true if either descends from the other. */

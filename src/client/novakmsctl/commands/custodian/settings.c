@@ -87,31 +87,43 @@ static json_t *absolute(const char *text) {
     return getcwd(dir, sizeof(dir)) == NULL ? NULL : json_sprintf("%s/%s", dir, path);
 }
 
-static void found_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
-    (void)file;
+struct search {
+    uint8_t hash[GENERATION_HASH_BYTES];
+    bool has_hash; /* Settings of 0.4.0 have none. */
+    bool is_found;
+};
+
+static void search_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
+    struct search *search = ctx;
+    const struct custody_share share = ctl_share_describe(&file->fields, &file->lineage);
     (void)share_path;
-    *(bool *)ctx = true;
+    search->is_found =
+        search->is_found || !search->has_hash || custody_yields(&share, search->hash);
 }
 
 bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named) {
     const json_t *remembered = json_object_get(settings->latest, "out");
     const char *dir = json_string_value(remembered);
     json_auto_t *path = named == NULL ? NULL : absolute(named);
-    bool has_share = false;
+    const char *hex = json_string_value(json_object_get(settings->latest, "generation_hash"));
+    struct search search = { 0 };
     if (dir == NULL || (named != NULL && !json_equal(path, remembered))) {
         return true;
     }
-    if (!ctl_share_folder_walk(dir, &has_share, found_cb)) {
+    search.has_hash =
+        hex != NULL && hex_decode(span_str(hex), search.hash, sizeof(search.hash)).err == E_OK;
+    if (!ctl_share_folder_walk(dir, &search, search_cb)) {
         return false;
     }
-    const char *state = ctl_share_is_folder(dir) ? "has lost its shares" : "is missing";
-    if (!has_share && named == NULL) {
+    const char *state =
+        ctl_share_is_folder(dir) ? "has lost its shares, or the newest one" : "is missing";
+    if (!search.is_found && named == NULL) {
         ctl_complain("your folder %s %s. Mount its medium, or restore it from your second copy. To "
-                     "start a new folder, name it with --out.",
+                     "fetch your share again, name this folder or a new one with --out.",
                      dir, state);
         return false;
     }
-    if (!has_share) {
+    if (!search.is_found) {
         ctl_warn(
             "warning: your folder %s %s. If its medium is not mounted, mount it and sync again.",
             dir, state);
@@ -169,10 +181,12 @@ enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
 
 bool ctl_settings_save(struct ctl_settings *settings, const struct ctl_options *o,
                        const struct ctl_receipt *receipt) {
+    char hash[HEX_TEXT_BYTES(GENERATION_HASH_BYTES)];
+    hex_encode((struct span){ receipt->hash, sizeof(receipt->hash) }, hash);
     json_auto_t *now =
-        json_pack("{s:o,s:s*,s:o,s:s,s:[s,s]}", "identity", absolute(o->where.identity),
+        json_pack("{s:o,s:s*,s:o,s:s,s:[s,s],s:s}", "identity", absolute(o->where.identity),
                   "recipient", o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url,
-                  "shares", receipt->current.id, receipt->pending.id);
+                  "shares", receipt->current.id, receipt->pending.id, "generation_hash", hash);
     if (json_equal(now, settings->latest)) {
         return true;
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What custodian sync remembers about a cluster, in a file beside its anchor: the key, the folder, the RPC
- * server, and the digests of the last shares. Nothing in it decides which code is accepted.
+ * server, and the last shares and generation. Nothing in it decides which code is accepted.
  * Each function prints any error. One thread. */
 #pragma once
 
@@ -20,8 +20,9 @@ struct ctl_settings {
 /* Completes the options from the file of the cluster that they name, or else of the user's only anchor. The
  * options then borrow from *settings. Returns the exit code. */
 enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_options *o);
-/* Returns false if the remembered folder has no share, like the mount point of an unmounted medium. `named` is --out,
- * or NULL. If it names that folder, the error is only a warning; any other folder passes. */
+/* Returns false if the remembered folder has no share that yields the last generation, like an empty mount point or
+ * an outdated copy. Such a folder would accept another branch.
+ * `named` is --out, or NULL. If it names that folder, the error is only a warning; any other folder passes. */
 bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named);
 
 enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };

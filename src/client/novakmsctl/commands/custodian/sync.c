@@ -247,7 +247,9 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     }
     s->lapses = code == CTL_DONE && ctl_trust_lapses(o->trust, s->receipt.node->measurement);
     code = s->lapses ? CTL_OTHER : code;
-    code = code == CTL_DONE ? ctl_recovery_check_quietly(o, s->nodes, o->out) : code;
+    code = code == CTL_DONE
+               ? ctl_recovery_check_quietly(o, s->nodes, o->out, &s->receipt.has_forked)
+               : code;
     code = code == CTL_DONE && !ctl_settings_save(&s->settings, o, &s->receipt) ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
@@ -327,7 +329,7 @@ static void print_tasks(const struct sync *s) {
 }
 
 static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
-    const json_t *obsolete = s->is_ready ? s->receipt.obsolete : NULL;
+    const json_t *obsolete = s->is_ready && !s->receipt.has_forked ? s->receipt.obsolete : NULL;
     if (!s->is_ready && !s->needs_decision) {
         return code;
     }

@@ -271,9 +271,9 @@ static enum ctl_exit tell_first(const struct checking *c, enum ctl_exit examined
     return examined;
 }
 
-static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes, const char *dir,
-                         enum ctl_exit (*tell_cb)(const struct checking *c,
-                                                  enum ctl_exit examined)) {
+static enum ctl_exit
+run(const struct ctl_options *o, struct ctl_nodes *nodes, const char *dir, bool *has_forked,
+    enum ctl_exit (*tell_cb)(const struct checking *c, enum ctl_exit examined)) {
     AUTO(checking_close) struct checking *c = calloc(1, sizeof(*c));
     if (c == NULL) {
         ctl_complain("out of memory.");
@@ -289,6 +289,7 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes, c
         return code;
     }
     if (c->folder.fork != NULL) {
+        *has_forked = true;
         ctl_warn("warning: the cluster has forked: %s and %s are on different branches, so "
                  "`recovery give` needs a share's file, not this folder. See "
                  "docs/operators/runbooks/generations.md.",
@@ -299,10 +300,11 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes, c
 }
 
 enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *nodes) {
-    return run(o, nodes, o->operands[0], tell);
+    bool has_forked = false;
+    return run(o, nodes, o->operands[0], &has_forked, tell);
 }
 
 enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
-                                         const char *dir) {
-    return run(o, nodes, dir, tell_first);
+                                         const char *dir, bool *has_forked) {
+    return run(o, nodes, dir, has_forked, tell_first);
 }

@@ -35,16 +35,17 @@ struct ctl_receipt {
     uint8_t hash[GENERATION_HASH_BYTES];
     struct ctl_saved_share current;
     struct ctl_saved_share pending;
-    bool has_forked;    /* The fetch has failed, because the node is on another branch. */
+    bool has_forked;    /* The node is on another branch, or the folder has two. */
     json_t *obsolete;   /* The paths of the shares to destroy. The caller owns the array. */
     struct status keep; /* Unless it is OK, it completes "Keep your older shares ...". */
 };
 /* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result, and leaves the anchor alone. */
 enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          struct ctl_receipt *receipt);
-/* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count. */
+/* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count.
+ * Sets *has_forked if the folder has two branches. */
 enum ctl_exit ctl_recovery_check_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
-                                         const char *dir);
+                                         const char *dir, bool *has_forked);
 /* Tells the receipt's node that the custodian is ready for its version. Its challenge lasts five minutes. */
 enum ctl_exit ctl_recovery_report_ready(struct ctl_nodes *nodes, struct ctl_receipt *receipt);
 
