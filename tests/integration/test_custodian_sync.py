@@ -55,10 +55,25 @@ def unmount(user: User) -> None:
 def test_an_empty_mount_point_is_not_the_folder(users: list[User]) -> None:
     user = users[0]
     unmount(user)
-    assert "has lost its shares" in user.run(*SYNC, code=1).stderr
+    said = user.run(*SYNC, code=1).stderr
+    assert "has lost its shares" in said and "tell the operator at once" in said
     assert not list(user.shares.iterdir())
     assert "has lost its shares" in user.run(*SYNC, "--out", "shares").stderr
     assert user.share().exists()
+
+
+def test_damage_is_reported(users: list[User]) -> None:
+    user = users[0]
+    for damaged in b"", user.share().read_bytes()[:-60] + bytes(60):
+        user.share().write_bytes(damaged)
+        assert "medium may be failing" in user.run(*SYNC).stderr
+    assert "damaged" not in user.run(*SYNC).stderr
+    text = user.share().with_suffix(".txt")
+    moved = text.rename(user.home / text.name)
+    assert "or its text" in user.run(*SYNC, code=1).stderr
+    assert ".txt is missing. Restore it from your second copy" in user.run(
+        *SYNC, "--out", "shares", code=1).stderr
+    moved.rename(text)
 
 
 def test_settings_of_0_4_0_report_no_change(users: list[User]) -> None:
@@ -78,6 +93,7 @@ def test_old_shares_stay_until_a_new_one_is_spare(world: World, users: list[User
 
     eventually("a rotation starts", lambda: state(
         "--yes", "--identity", net.dir / "owner.key").get("pending"), every_s=0.5)
+    copy = shutil.copytree(first.shares, first.home / "copy")
     first.fetch()  # Like a sync that was interrupted after it had saved the share.
     assert first.run(*SYNC).stdout.endswith(
         UPDATE + "Run this command again after the end of the rotation.\n")
@@ -96,9 +112,15 @@ def test_old_shares_stay_until_a_new_one_is_spare(world: World, users: list[User
     eventually("the node switches", lambda: state("--status")["state"] == "idle", every_s=0.5)
     said = first.run(*SYNC).stdout
     assert "3 custodians have fetched" in said and NOTHING not in said
+    assert "again after the other custodians' syncs" in said
     assert json.loads(third.run(*SYNC, "--json", code=None).stdout)["is_copy_outdated"]
     eventually("it is obsolete", lambda: "Decide: destroy" in first.run(*SYNC, code=None).stdout,
                every_s=0.5)
+    for done in first.run(*SYNC, code=1), first.fetch():
+        assert "only after your second copy passes `novakmsctl recovery check" in done.stdout
+    assert "copy your main folder" in first.run("recovery", "check", *first.key, copy, code=1).stdout
+    shutil.copytree(first.shares, copy, dirs_exist_ok=True)
+    first.run("recovery", "check", *first.key, copy)
     first.share().unlink()
 
 
@@ -142,3 +164,4 @@ def test_an_interrupted_sync_is_repeated_beside_an_old_node(world: World, users:
     with waiting(first) as output:
         read_until(output, "You can interrupt")
     assert first.anchor()[code] is None
+    assert "approve 0xMEASUREMENT --identity KEY --text" in users[2].run(*SYNC, code=1).stdout

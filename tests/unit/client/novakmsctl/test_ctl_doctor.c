@@ -330,7 +330,8 @@ static struct row {
     { TO_2, "E", "1W 1W 1W", NULL, "enroll" },
     { TO_2, "EE", "1W 1W 1W", old_backup, "backup-old backup" },
     { TO_2, "EE", "1W 1W 1W", accepted, "deploy anchor" },
-    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending custodian rotate rotate" },
+    { TO_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate" },
+    { FIX_2, "EE", "1W 1W 1W", rotating, "rotation-pending rotate rotate" },
     { TO_2, "EE", "1W 1W 1W 2A", NULL, "awaiting-approval approve custodian" },
     { TO_2, "EE", "1W 1W 1W 2J", NULL, "join" },
     { TO_2, "EE", "1W 1W 1W 2W", NULL, "deploy" },
@@ -454,6 +455,20 @@ static void test_row(void **state) {
         describe_step(found);
     }
     assert_string_equal(found + 1, row->want);
+}
+
+static void test_a_second_version_blocks_a_rotation(void **state) {
+    (void)state;
+    for (int is_blocked = 0; is_blocked <= 1; is_blocked++) {
+        build(is_blocked != 0 ? "EE" : "ER", "1W");
+        rotating(&survey.at[0]);
+        survey.at[0].pending_count = survey.at[0].threshold;
+        assert_true(ctl_check_verdicts(&survey, &report, TOPIC_ROTATION));
+        const char *action = report.at[0].action;
+        assert_int_equal(strstr(action, "sends the transaction") == NULL, is_blocked);
+        assert_int_equal(strstr(action, "not REVOKED") != NULL, is_blocked);
+        assert_non_null(strstr(action, "cancel its transaction"));
+    }
 }
 
 /* Each case but the first lacks one piece of evidence. */
@@ -652,13 +667,14 @@ static void test_an_old_head_allows_no_transaction(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[11 + ROW_COUNT] = {
+    struct CMUnitTest tests[12 + ROW_COUNT] = {
         cmocka_unit_test(test_an_old_head_allows_no_transaction),
         cmocka_unit_test(test_starting_instances_are_not_deployed_again),
         cmocka_unit_test(test_a_page_must_have_the_metrics_of_its_release),
         cmocka_unit_test(test_the_file_of_a_working_node_expires_during_a_run),
         cmocka_unit_test(test_the_last_copy_of_a_generation_is_not_given_up),
         cmocka_unit_test(test_a_new_cluster_needs_all_evidence),
+        cmocka_unit_test(test_a_second_version_blocks_a_rotation),
         cmocka_unit_test(test_nothing_is_deployed_during_a_halt),
         cmocka_unit_test(test_only_an_undisputed_generation_is_pinned),
         cmocka_unit_test(test_a_version_that_may_run_is_not_withdrawn),
@@ -666,7 +682,7 @@ int main(void) {
         cmocka_unit_test(test_foreign_and_broken_pages_count_as_none),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[11 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[12 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,12 +115,16 @@ bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *
     if (!ctl_share_folder_walk(dir, &search, search_cb)) {
         return false;
     }
-    const char *state =
-        ctl_share_is_folder(dir) ? "has lost its shares, or the newest one" : "is missing";
+    const char *state = ctl_share_is_folder(dir)
+                            ? "has lost its shares, or the newest one or its text"
+                            : "is missing";
     if (!search.is_found && named == NULL) {
-        ctl_complain("your folder %s %s. Mount its medium, or restore it from your second copy. To "
-                     "fetch your share again, name this folder or a new one with --out.",
-                     dir, state);
+        ctl_complain(
+            "your folder %s %s. Mount its medium, or restore it from your second copy. "
+            "Otherwise fetch your share again now: name this folder or a new one with --out. "
+            "If you cannot, tell the operator at once, because the cluster still counts your "
+            "share, and others may destroy their older ones.",
+            dir, state);
         return false;
     }
     if (!search.is_found) {

@@ -280,13 +280,17 @@ static void conclude(struct sync *s) {
     } else if (p->unaccepted_id != 0) {
         SAY(s,
             "Decide: version %" PRIu64 " has instances, and you have not accepted its code. If you "
-            "have verified it, run `novakmsctl %s 0xMEASUREMENT`.",
-            p->unaccepted_id, ctl_recovery_has_approval(s->nodes) ? "approve" : "anchor add");
+            "have verified it, run `novakmsctl %s.",
+            p->unaccepted_id,
+            ctl_recovery_has_approval(s->nodes) ? "approve 0xMEASUREMENT --identity KEY --text "
+                                                  "SHARE_TEXT`, with your newest share's text"
+                                                : "anchor add 0xMEASUREMENT`");
     } else if (s->lapses) {
         SAY(s, "Decide: " CTL_UNVOUCHED_TEXT);
     } else if (obsolete_count > 0) {
-        SAY(s, "Decide: destroy the obsolete shares above, with all their copies, once you have a "
-               "second copy of this folder.");
+        SAY(s,
+            "Decide: destroy the obsolete shares above, with all their copies, " CTL_COPY_FIRST_TEXT
+            ".");
     } else {
         s->needs_decision = false;
     }
@@ -310,7 +314,9 @@ static const char *awaited(const struct sync *s) {
                    ? "the admission of the code that you have approved"
                    : "the end of the upgrade, which is the revocation of the other version";
     }
-    return s->keeps_older ? "the step that makes your older shares obsolete" : NULL;
+    return s->keeps_older
+               ? "the other custodians' syncs and the chain's confirmation of the rotation"
+               : NULL;
 }
 
 static void print_tasks(const struct sync *s) {

@@ -43,8 +43,9 @@ static const struct {
                               "Decide which secret the cluster needs before you replace any node.",
                               "status" },
     [TOPIC_ROTATION] = { "A rotation of the master secret is prepared.",
-                         "Abandon it only if the nodes are vulnerable, because they know its "
-                         "secret, or if you must upgrade first. " AFFECTED,
+                         "Use `rotate --abandon` only if the nodes are vulnerable, because they "
+                         "know its secret, or if you must upgrade first. Before that, cancel its "
+                         "transaction if it is queued, as in a multisig. " AFFECTED,
                          "rotate --status" },
     [TOPIC_BACKUP_DUE] = { "No backup was taken since the restore.",
                            "Keep a copy of the restored file, and take a backup now.", NULL },
@@ -103,10 +104,26 @@ static const struct {
                          NULL },
 };
 
-static void advise_rotation(struct ctl_item *item, const struct ctl_instance *node) {
+/* The nodes withhold a rotation's transaction while a second version could obtain the new secret. */
+static bool is_rotation_blocked(const struct ctl_survey *s) {
+    unsigned count = 0;
+    for (uint64_t id = 1; id <= s->version_count; id++) {
+        count += s->versions[id].status != AUTH_VERSION_REVOKED ? 1 : 0;
+    }
+    return count > 1;
+}
+
+static void advise_rotation(struct ctl_item *item, const struct ctl_survey *s,
+                            const struct ctl_instance *node) {
     ctl_append(item->detail, sizeof(item->detail),
                " %" PRIu32 " of %" PRIu32 " custodians have its share, and it needs %" PRIu32 ".",
                node->pending_count, node->custodian_count, node->threshold);
+    if (is_rotation_blocked(s)) {
+        ctl_item_advise(item, "If its transaction is on chain, wait for the nodes to switch. "
+                              "Otherwise it cannot finish while a second version is not REVOKED: "
+                              "revoke the unused version, or abandon the rotation.");
+        return;
+    }
     ctl_item_advise(
         item, "%s",
         node->pending_count < node->threshold
@@ -167,7 +184,7 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     }
     struct ctl_item *item = ctl_report_add(r, topic, &failing, "%s", remedies[topic].detail);
     if (topic == TOPIC_ROTATION) {
-        advise_rotation(item, &s->at[ctl_set_first(&failing)]);
+        advise_rotation(item, s, &s->at[ctl_set_first(&failing)]);
     }
     ctl_item_advise(item, "%s", remedies[topic].action);
     if (remedies[topic].command != NULL) {
@@ -178,7 +195,7 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     } else if (topic == TOPIC_PIN) {
         ctl_advise_pin(item, s);
     }
-    if (topic == TOPIC_ROTATION) {
+    if (topic == TOPIC_ROTATION && s->is_vulnerable) {
         ctl_item_command(item, CTL_BY_OWNER, "rotate --abandon");
         (void)ctl_item_mark_decision(item);
     }

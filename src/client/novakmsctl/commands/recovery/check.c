@@ -13,6 +13,8 @@
 #include "registry/chain_generations.h"
 
 #define SYNC "Run `novakmsctl custodian sync`"
+/* A sync writes only to the folder that it remembers. */
+#define THEN_COPY " If this is a second copy, copy your main folder into it afterwards."
 
 enum problem {
     NO_SHARE,
@@ -33,18 +35,18 @@ static const struct {
     const char *action;
 } problems[PROBLEM_COUNT] = {
     [NO_SHARE] = { "no_share", "The folder has no share, with its text, of the secret on chain.",
-                   SYNC ", or use another copy of the folder." },
+                   SYNC ", or use another copy of the folder." THEN_COPY },
     [UNUSABLE] = { "unusable", "A share or its text is damaged, or your key does not open it.",
-                   "Check the key. " SYNC ", or use another copy of the folder." },
+                   "Check the key. " SYNC ", or use another copy of the folder." THEN_COPY },
     [REGISTRY] = { "registry",
                    "KMSRegistry contradicts the share's text, so the share would not be given.",
                    "Ask the owner of KMSRegistry why it was changed." },
     [OLD_GENERATION] = { "old_generation", "The chain has a newer generation than the folder.",
-                         SYNC "." },
+                         SYNC "." THEN_COPY },
     [OLD_LIST] = { "old_list", "The nodes hand out another share, as after a change of custodians.",
-                   SYNC ", and keep your old share." },
+                   SYNC ", and keep your old share." THEN_COPY },
     [NO_PENDING] = { "no_pending", "The folder lacks the share that a rotation has prepared.",
-                     SYNC "." },
+                     SYNC "." THEN_COPY },
     [CODE] = { "code", "The share would not be given to the code that runs now.",
                "Update your anchor from your own records; see docs/operators/custodian.md." },
     [LAPSES] = { "anchor_lapses", "Your anchor's entry for the running code will lapse.",

@@ -236,11 +236,17 @@ static bool is_free(struct fetching *f, const char *dir, const struct fetched *f
             (access(place->text, F_OK) != 0 && access(place->share, F_OK) != 0)) {
             continue;
         }
+        if (access(place->text, F_OK) != 0) {
+            ctl_complain("%s is missing. Restore it from your second copy, or keep its share and "
+                         "use another --out.",
+                         place->text);
+            return false;
+        }
         if (!ctl_share_file_read(place->text, &f->there, &why) ||
             !share_text_same_list(&f->there.fields, text)) {
             ctl_complain("%s belongs to another secret or other custodians, or its text is "
-                         "damaged: keep it, "
-                         "and use another --out.",
+                         "damaged: restore the text from your second copy, or keep the share and "
+                         "use another --out.",
                          place->share);
             return false;
         }
@@ -284,6 +290,17 @@ static bool write_one(const char *path, struct span content) {
     return true;
 }
 
+/* Checks a share that is about to be replaced. If the key may ask for a passphrase, only the size is compared. */
+static bool is_intact(struct fetching *f, const struct place *place, size_t size_bytes) {
+    struct status why = { 0 };
+    struct stat info;
+    if (f->key->identity_count == 0) {
+        return stat(place->share, &info) == 0 && (size_t)info.st_size == size_bytes;
+    }
+    return ctl_share_file_read(place->text, &f->there, &why) &&
+           ctl_share_file_open(&f->there, f->key, place->share);
+}
+
 /* Writes the text first, because a share without it would look complete. */
 static bool save(struct fetching *f, const share_answer *answer, struct fetched *fetched,
                  const uint8_t *share) {
@@ -299,8 +316,15 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
     }
     hex_encode((struct span){ text->digests[text->number - 1], SHA256_BYTES }, fetched->saved.id);
     fetched->saved.is_new = access(place->share, F_OK) != 0;
-    return is_free(f, dir, fetched, share, &keeps_text) &&
-           (keeps_text || write_one(place->text, span_str(answer->text))) &&
+    if (!is_free(f, dir, fetched, share, &keeps_text)) {
+        return false;
+    }
+    if (!fetched->saved.is_new && !is_intact(f, place, answer->share.len)) {
+        ctl_warn("warning: replacing the damaged %s. Its medium may be failing, so compare the "
+                 "folder with your second copy.",
+                 place->share);
+    }
+    return (keeps_text || write_one(place->text, span_str(answer->text))) &&
            write_one(place->share, (struct span){ answer->share.data, answer->share.len });
 }
 
@@ -498,7 +522,8 @@ static void print_older(const struct fetching *f) {
             "its folder.\n");
     } else {
         printf("Generation %" PRIu32 " also recovers the generations of these shares, and opens "
-               "their backups. Destroy all copies of them now, and keep any other share:\n",
+               "their backups. Destroy all copies of them, " CTL_COPY_FIRST_TEXT
+               ". Keep any other share:\n",
                f->current.text.generation);
     }
     for (size_t i = 0; i < json_array_size(paths); i++) {

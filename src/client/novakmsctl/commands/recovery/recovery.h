@@ -20,6 +20,10 @@ enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
 
+/* Completes every advice to destroy shares, which would otherwise empty an outdated second copy. */
+#define CTL_COPY_FIRST_TEXT \
+    "but only after your second copy passes `novakmsctl recovery check --identity KEY COPY`"
+
 /* A share that is now in the folder. */
 struct ctl_saved_share {
     char id[HEX_TEXT_BYTES(SHA256_BYTES)]; /* Its public digest. Empty: there is no share. */
