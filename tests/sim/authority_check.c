@@ -215,9 +215,10 @@ void authority_check_version(const struct authority_node *n, uint32_t version,
     if (n->root->is_foreign || authority_is_deceived(n)) {
         return;
     }
-    /* Generations never decrease within one record, so the two forks already differ in the previous version. */
-    if (promise->secret != NULL && promise->secret->entry.number < previous && promise->has_loss &&
-        promise->lineage != authority_lineage(n)) {
+    /* Generations never decrease within one record, so the two forks already differ in the previous version,
+     * where this function has judged the difference. */
+    if (promise->secret != NULL && promise->secret->entry.number < previous &&
+        (promise->has_loss || authority_has_loss(n)) && promise->lineage != authority_lineage(n)) {
         authority_note(n, TALLY_AUTHORITY_LIMIT_KEY, version);
     } else if (promise->secret != NULL && promise->secret != s) {
         check_limit(n, promise,
