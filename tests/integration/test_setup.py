@@ -16,7 +16,7 @@ pytestmark = pytest.mark.skipif(not shutil.which("apt-get"), reason="this system
 
 def prepare(root: Path, arguments: str = '"$1"') -> dict[str, str]:
     """Returns an environment in which all packages are missing, and apt-get gets only `arguments`."""
-    for folder in "bin", "etc/apt/apt.conf.d", *map(os.path.dirname, LOCKS):
+    for folder in "bin", "etc/apt/apt.conf.d", *(os.path.dirname(name) for name in LOCKS):
         (root / folder).mkdir(parents=True)
     (root / "var/lib/dpkg/status").touch()
     (root / "apt.conf").write_text(f'Dir "{root}/"; Dir::State::status "{root}/var/lib/dpkg/status";\n')
