@@ -26,6 +26,7 @@ FORMER = {"version": 2, "generation": 0}
 # How the statement differs, how the arguments differ (None omits one), and the refusal, if any.
 CASES: list[tuple[dict[str, Any], dict[str, Any], str]] = [
     ({}, {}, ""),
+    ({}, {"app": FILE.replace("\n", "\r")}, ""),
     ({}, {"app": "\ufeff" + FILE.replace("\n", " # x\r\n").replace("'", '"').replace(" ", "\t")}, ""),
     ({}, {"user": "did:b"}, "not for the key"),
     ({}, {"user": "did%3Aa"}, "not for the key"),

@@ -495,6 +495,36 @@ def test_a_file_that_contradicts_a_key_does_not_start(world: World, old: Made, n
     assert world.direct.signer("users#ada", 1) == old.wallet and world.direct.opens("cards", new.card)
 
 
+def test_a_restored_record_prevails_unless_it_was_recreated(world: World, old: Made, new: Made) -> None:
+    def start(options: list[object], status: int) -> str:
+        done = test_agent_parent.run(*options, "--", "true")
+        assert done.returncode == status, done.stderr
+        return str(done.stderr)
+
+    created = world.direct.CreateKey("stale", type="KEY_TYPE_P256", generation=0).key.created_unix_ms
+    world.direct.CreateKey("clock", type="KEY_TYPE_P256")
+    eventually("the node's clock is a second later",  # A loss is dated in whole seconds.
+               lambda: world.direct.RotateKey("clock").key.changed_unix_ms > created + 1000, every_s=0.2)
+    world.as_owner("backup", world.dir / "original.backup")
+    world.lose("original.backup")
+    world.direct.CreateKey("remade", type="KEY_TYPE_P256", generation=0)
+    world.direct.RotateKey("stale", from_version=1, generation=0, confirm_reuse=True)
+    world.as_owner("backup", world.dir / "remade.backup")
+    world.lose("remade.backup")
+    assert world.direct.DescribeKey("stale").survived_unix_ms > created
+    for key in "remade p256 versions=1@1 current=1", "stale p256 versions=1@0,2@1 current=2":
+        assert "uses the file's key" in start(world.options([key]), 0)
+    for key in ("stale p256 versions=1@1 current=1", "stale ed25519 versions=1@0 current=1",
+                "users secp256k1 versions=1-2@0 current=2"):
+        options, name = world.options([key]), key.split()[0]
+        line, = re.findall("#novakms-keep: [a-z]+", start(options, 125))
+        with open(str(options[1]), "a") as file:
+            print(line, file=file)
+        run("app", "key", "add", "another", "--type", "age", *options[:2])  # It rewrites all notes.
+        assert "uses the file's key" in start(options, 0)
+        assert "uses the file's key" in run("public-key", name, *options).stderr
+
+
 def test_a_disable_survives_a_restore_and_a_loss(world: World, old: Made, new: Made) -> None:
     def check_disabled() -> None:
         assert when_served(lambda: keys.opens("cards", new.card))

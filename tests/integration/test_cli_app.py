@@ -198,15 +198,20 @@ def test_a_merge_never_adds_to_a_retired_generation(change: str, resolution: str
     assert re.search("retired generation|merge conflict|repeat", ctl("app show", USAGE))
 
 
-def test_both_repairs_of_a_merge_and_a_harmless_one() -> None:
+@pytest.mark.parametrize("has_note", [True, False], ids=["noted", "added_by_0_4"])
+def test_both_repairs_of_a_merge_and_a_harmless_one(has_note: bool) -> None:
     ctl(f"app init --new {BIND} --signer 0={A}")
     ctl("app key add m --type age")
     assert merge("key add a --type age", "key add x --type age")
     assert merge(f"pin --signer 1={B}", "key add z --type age")
+    bare = re.sub("#novakms: key=z .*\n", "", FILE.read_text())
+    if not has_note:
+        FILE.write_text(bare)
     lines = FILE.read_text().splitlines(keepends=True)
-    key, note = map(int, re.findall(r"line (\d+)", ctl("app check", USAGE)))
-    for deleted, generation in (note, 0), (key, 1):
-        FILE.write_text("".join(lines[:deleted - 1] + lines[deleted:]), newline="\r\n")
+    (key, note), = re.findall(r'line (\d+) adds .*"(.*)"', ctl("app check", USAGE))
+    del lines[int(key) - 1]
+    for text, generation in (f"{bare}{note}\n", 0), ("".join(lines), 1):
+        FILE.write_text(text, newline="\r\n")
         ctl("app key add z --type age")
         assert entries()[-1] == f"key='z age versions=1@{generation} current=1'"
         assert not re.search(b"[^\r]\n", FILE.read_bytes())

@@ -122,7 +122,7 @@ def test_a_verifier_accepts_only_the_files_key(node: Node, tmp_path: pathlib.Pat
     for line, pin, says in ((key.replace("secp256k1", "p256"), binding(signer, 0), "(p256"),
                             (key.replace("@0", "@1"), binding(signer, 1), "generation 1"),
                             (key, binding(ADDRESS, 0), "not signed by"),
-                            (key, binding(ADDRESS, 1), "no longer pins")):
+                            (key, binding(ADDRESS, 1), "--signer 0=0x")):
         app_file(tmp_path, line, settings=pin)
         ctl(None, verify, current, USAGE, says)
     ctl(None, f"{verify} --signer 0={signer}", current, USAGE, "another cluster")

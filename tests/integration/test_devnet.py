@@ -349,5 +349,6 @@ def test_a_node_is_killed(served):
     log = (served.dir / "node-1.log").read_text()
     assert "node-1 is up: " in served.do("start", "1")  # Its secret died with it.
     eventually("it waits for custodians", lambda: "custodians" in health(served)["reason"], every_s=0.2)
+    assert "custodians" in served.refused("wait", "--ready-seconds", "1")
     assert served.refused("start", "1") == "node-1 runs already"
     assert (served.dir / "node-1.log").read_text().startswith(log)

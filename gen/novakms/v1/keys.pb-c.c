@@ -2385,7 +2385,7 @@ const ProtobufCMessageDescriptor novakms__v1__describe_key_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__describe_key_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__describe_key_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__describe_key_response__field_descriptors[2] =
 {
   {
     "key",
@@ -2399,14 +2399,27 @@ static const ProtobufCFieldDescriptor novakms__v1__describe_key_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "survived_unix_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DescribeKeyResponse, survived_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__describe_key_response__field_indices_by_name[] = {
   0,   /* field[0] = key */
+  1,   /* field[1] = survived_unix_ms */
 };
 static const ProtobufCIntRange novakms__v1__describe_key_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor novakms__v1__describe_key_response__descriptor =
 {
@@ -2416,7 +2429,7 @@ const ProtobufCMessageDescriptor novakms__v1__describe_key_response__descriptor 
   "Novakms__V1__DescribeKeyResponse",
   "novakms.v1",
   sizeof(Novakms__V1__DescribeKeyResponse),
-  1,
+  2,
   novakms__v1__describe_key_response__field_descriptors,
   novakms__v1__describe_key_response__field_indices_by_name,
   1,  novakms__v1__describe_key_response__number_ranges,

@@ -232,10 +232,15 @@ struct  Novakms__V1__DescribeKeyResponse
 {
   ProtobufCMessage base;
   Novakms__V1__KeyInfo *key;
+  /*
+   * What was written before this time has survived every loss of data, so it was not recreated.
+   * 0 without a loss, if a loss had no complete restore, and from nodes up to release 0.4.0.
+   */
+  uint64_t survived_unix_ms;
 };
 #define NOVAKMS__V1__DESCRIBE_KEY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__describe_key_response__descriptor) \
-    , NULL }
+    , NULL, 0 }
 
 
 struct  Novakms__V1__ListKeysRequest

@@ -87,9 +87,14 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
         corrected.is_per_user = note->key->is_per_user;
         LOG(ERROR, "agent.key",
             "%s existed before the file declared it as new, and the file would change it. Make the "
-            "file with novakmsctl app init --from. Or delete the key's note and, with the version "
+            "file with novakmsctl app init --from. Or set added=0 in the key's note and, with the "
+            "version "
             "in use as current, replace line %zu with: %s",
             note->key->name, note->key->line, app_key_format(&corrected, line));
+    } else if (!*is_warned && note->event == KEEPER_SURVIVED) {
+        app_key_correct(note->key, note->record, &corrected);
+        LOG(ERROR, "agent.key", "%s: replace line %zu with: %s", note->text, note->key->line,
+            app_key_format(&corrected, line));
     } else if (!*is_warned) {
         app_key_correct(note->key, note->record, &corrected);
         LOG(ERROR, "agent.key",
@@ -158,6 +163,7 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
         break;
     case KEEPER_BYPASSED:
     case KEEPER_CONFLICT:
+    case KEEPER_SURVIVED:
     case KEEPER_EXISTING:
         note_contradiction(app, note);
         break;

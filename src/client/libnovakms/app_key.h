@@ -28,6 +28,7 @@ struct app_note {
     uint64_t added_unix_ms;  /* When the key was declared as new to the cluster. 0: it was not. */
     uint32_t first_version;  /* The current version at that time. 0 if not noted. */
     size_t line;
+    bool is_kept; /* The file prevails even over a record that has survived a loss. */
 };
 
 struct app_key {

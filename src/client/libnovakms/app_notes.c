@@ -50,13 +50,25 @@ static RC read_note(struct span words, size_t line, struct app_file *file) {
     const struct app_key *key = app_file_find(file, name);
     if (key != NULL) {
         ENSURE(key->note.line == 0 && note.newest_version != 0, MALFORMED);
+        note.is_kept = key->note.is_kept;
         file->keys[key - file->keys].note = note;
     }
     return OK;
 }
 
+static void read_keep(struct span line, struct app_file *file) {
+    const struct span start = SPAN_LIT(APP_KEEP_START);
+    if (span_has_prefix(line, start)) {
+        const struct span name = { line.ptr + start.len, line.len - start.len };
+        const struct app_key *key = app_file_find(file, text_trim(name));
+        if (key != NULL) {
+            file->keys[key - file->keys].note.is_kept = true;
+        }
+    }
+}
+
 static bool has_missed_pin(const struct app_file *file, const struct app_key *key) {
-    return key->note.line != 0 && key->retired_version < key->newest_version &&
+    return key->retired_version < key->newest_version &&
            app_key_generation(key, key->newest_version) < file->noted_pin &&
            (key->note.pin < file->noted_pin || key->note.newest_version < key->newest_version);
 }
@@ -64,6 +76,7 @@ static bool has_missed_pin(const struct app_file *file, const struct app_key *ke
 RC app_notes_read(struct span text, struct app_file *file, struct status *why) {
     struct span line = SPAN_EMPTY;
     for (size_t at = 1; file->is_bound && text_next_line(&text, &line); at++) {
+        read_keep(line, file);
         if (app_notes_is_note(line) &&
             read_note((struct span){ line.ptr + strlen(START), line.len - strlen(START) }, at, file)
                     .err != E_OK) {
@@ -77,11 +90,15 @@ RC app_notes_read(struct span text, struct app_file *file, struct status *why) {
     for (size_t i = 0; i < file->key_count; i++) {
         const struct app_key *key = &file->keys[i];
         if (has_missed_pin(file, key)) {
-            return FAIL(why, MALFORMED,
-                        "line %zu adds a version to a retired generation, as after a merge. If it "
-                        "was ever deployed, delete line %zu. Otherwise undo both lines' change, "
-                        "and repeat novakmsctl app key add or rotate",
-                        key->line, key->note.line);
+            char note[APP_NOTE_BYTES];
+            struct app_key intended = *key;
+            app_notes_renew(file, &intended);
+            return FAIL(
+                why, MALFORMED,
+                "line %zu adds a version to a retired generation, as after a merge. If it "
+                "was ever deployed, make \"%s\" the key's only note. Otherwise undo the change, "
+                "and repeat novakmsctl app key add or rotate",
+                key->line, app_notes_format(file, &intended, note));
         }
     }
     return OK;

@@ -4,7 +4,7 @@
  *     #novakms: pin=1
  *     #novakms: key=users newest=2 pin=1 added=1798623573000 first=2
  *
- * A move of the pin renews every key's note, so a version with an outdated note was merged in from a branch that still
+ * A move of the pin renews every key's note, so a version with an outdated note, or none, comes from a branch that still
  * had the former pin. A record that is older than `added` is an existing key. `first` is the version that was current
  * then, unless that was 1. Notes select no key. They are comments, so that agents of release 0.4.0 can read the file.
  * Pure, any thread. */
@@ -12,6 +12,8 @@
 
 #include "libnovakms/app_file.h"
 
+/* The user writes this comment, followed by a key's name, to set app_note.is_kept. novakmsctl leaves it as it is. */
+#define APP_KEEP_START "#novakms-keep:"
 /* Holds any note, and a NUL. */
 #define APP_NOTE_BYTES (NAMED_KEY_NAME_BYTES_MAX + 96)
 

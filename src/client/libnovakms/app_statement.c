@@ -59,9 +59,11 @@ static RC check_trust(const struct app_file *file, const struct novakms_verify_a
     if (args->signer == NULL && generation != file->signer_generation) {
         return FAIL(why, INVALID,
                     "That version is of generation %" PRIu32
-                    ", which the application file no longer pins. Give that generation's signer, "
-                    "unless it has leaked.",
-                    generation);
+                    ", which the application file no longer pins. Unless that generation has "
+                    "leaked, give its signer from the file's history (--signer %" PRIu32
+                    "=0x...). Otherwise its statements can be forged: rotate the key, and activate "
+                    "the new version.",
+                    generation, generation);
     }
     return OK;
 }

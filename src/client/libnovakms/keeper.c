@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "libnovakms/app_notes.h"
 #include "libnovakms/client.h"
 #include "libnovakms/raw.h"
 
@@ -27,6 +28,7 @@ struct check {
     uint64_t number;
     enum step step;
     uint32_t race_count;
+    uint64_t survived_unix_ms; /* As in DescribeKeyResponse. */
     bool is_verified;
     bool confirms_reuse;
     struct app_key record;
@@ -217,6 +219,16 @@ static void compare(struct keeper *k) {
     }
 }
 
+/* Returns true if the file contradicts a part of the record that cannot have been recreated. A record dates only its
+ * creation and its last change. */
+static bool contradicts_survivor(const struct keeper *k, const Novakms__V1__KeyInfo *record) {
+    const uint32_t version = find_conflict(k);
+    const bool is_from_creation = version == 1 || k->check.record.type != k->check.key->type;
+    const uint64_t written_unix_ms =
+        is_from_creation ? record->created_unix_ms : record->changed_unix_ms;
+    return version != 0 && written_unix_ms < k->check.survived_unix_ms;
+}
+
 static void take_record(struct keeper *k, const Novakms__V1__KeyInfo *record) {
     struct status why = { 0 };
     if (app_key_of_record(record, &k->check.record, &why).err != E_OK) {
@@ -232,6 +244,15 @@ static void take_record(struct keeper *k, const Novakms__V1__KeyInfo *record) {
         return;
     }
     guard_see(&k->cfg.guard.seen[k->check.key - k->cfg.guard.file->keys], record);
+    if (contradicts_survivor(k, record) && !k->check.key->note.is_kept) {
+        status_set(&why, STATUS_FAILED_PRECONDITION,
+                   "the key %s had another type or generation before any loss of data. If the "
+                   "application already uses the file's key, add the line \"" APP_KEEP_START
+                   " %s\" to the file. Otherwise correct the key's line",
+                   k->check.key->name, k->check.key->name);
+        end_check(k, KEEPER_SURVIVED, &why);
+        return;
+    }
     compare(k);
 }
 
@@ -255,7 +276,9 @@ static void take_verification(struct keeper *k, const struct status *outcome) {
 static void take_response(struct keeper *k, const void *response) {
     struct status text;
     if (k->check.step == DESCRIBE) {
-        take_record(k, ((const Novakms__V1__DescribeKeyResponse *)response)->key);
+        const Novakms__V1__DescribeKeyResponse *description = response;
+        k->check.survived_unix_ms = description->survived_unix_ms;
+        take_record(k, description->key);
     } else if (k->check.step == CREATE) {
         const Novakms__V1__CreateKeyResponse *creation = response;
         if (creation->created) {

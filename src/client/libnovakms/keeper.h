@@ -13,6 +13,7 @@ enum keeper_event {
     KEEPER_BYPASSED, /* After a loss, the record names another key. Calls reach the file's key regardless. */
     KEEPER_FAILED,   /* Worth another attempt. */
     KEEPER_CONFLICT, /* The record names another key, and the file's key was never used. */
+    KEEPER_SURVIVED, /* A conflict with a record that has survived every loss. */
     KEEPER_EXISTING, /* A conflict in which the key was declared as new (app_key_replaces). */
 };
 

@@ -68,10 +68,10 @@ RC audit_gaps_note_loss(const struct state_own *own, const uint8_t hold[static R
     TRY(read_u64(&random, &id));
     /* The new history replaces the only trace of a loss under 0.2.0. */
     TRY(state_history_undated_loss(own, &gap.to_unix_ms));
-    TRY(gap.to_unix_ms == 0 ? OK : audit_gaps_note(own, gap, 0, AUDIT_CHANGES_TTL_MS));
+    TRY(gap.to_unix_ms == 0 ? OK : audit_gaps_note(own, gap, 0, 0));
     gap.from_unix_ms = backup_unix_ms > UNWRITTEN_MS ? backup_unix_ms - UNWRITTEN_MS : 0;
     gap.to_unix_ms = own->now_unix_ms;
-    return audit_gaps_note(own, gap, id, AUDIT_CHANGES_TTL_MS);
+    return audit_gaps_note(own, gap, id, 0);
 }
 
 RC audit_gaps_note_majority(const struct state_own *own, uint64_t loss_number) {
@@ -92,21 +92,52 @@ static RC add(const struct state_own *own, struct audit_gap gap, struct writer *
                                                                     : audit_gap_write(out, &gap);
 }
 
-/* Scope 0 is all scopes. A gap that cannot be listed or read counts as an unknown gap. */
-static RC list_scope(const struct state_own *own, uint64_t scope, struct writer *out) {
-    const struct audit_gap unknown = gap_until(AUDIT_GAP_UNKNOWN, own->now_unix_ms);
-    AUTO(arena_close) struct arena arena = { 0 };
+/* Scope 0 is all scopes. */
+static RC find_keys(const struct state_own *own, uint64_t scope, struct arena *arena,
+                    struct state_store_page *out) {
     uint8_t bytes[KEY_BYTES];
     struct writer prefix = { bytes, 0, sizeof(bytes) };
-    struct state_store_page page;
     TRY(write_u64(&prefix, UINT64_MAX));
     TRY(scope == 0 ? OK : write_u64(&prefix, scope));
     const struct state_store_range range = { .app_id = STORE_AUDIT_ID,
                                              .prefix = writer_span(&prefix),
                                              .now_unix_ms = own->now_unix_ms,
                                              .limit = LISTED_COUNT_MAX };
+    return state_store_list(own->shared->kv, &range, arena, out);
+}
+
+RC audit_gaps_survived(const struct state_own *own, uint64_t *unix_ms) {
+    AUTO(arena_close) struct arena arena = { 0 };
+    struct state_store_page page = { 0 };
+    uint64_t undated_unix_ms = 0;
+    uint64_t majority_unix_ms = UINT64_MAX;
     arena_init(&arena, ARENA_BYTES);
-    TRY(state_store_list(own->shared->kv, &range, &arena, &page));
+    TRY(state_history_undated_loss(own, &undated_unix_ms));
+    TRY(find_keys(own, SCOPE_ALL, &arena, &page));
+    uint64_t oldest = undated_unix_ms != 0 || page.more ? 0 : UINT64_MAX;
+    for (size_t i = 0; i < page.count; i++) {
+        const struct span key = { page.entries[i].key, page.entries[i].key_len };
+        struct audit_gap gap = { 0 };
+        if (read_gap(own, key, &gap).err != E_OK) {
+            oldest = 0;
+        } else if (gap.cause == AUDIT_GAP_DATA_LOST) {
+            oldest = gap.from_unix_ms < oldest ? gap.from_unix_ms : oldest;
+        } else if (gap.cause == AUDIT_GAP_MAJORITY_LOST && gap.to_unix_ms < majority_unix_ms) {
+            majority_unix_ms = gap.to_unix_ms;
+        }
+    }
+    oldest = oldest == 0 || oldest == UINT64_MAX ? 0 : oldest + UNWRITTEN_MS;
+    *unix_ms = oldest < majority_unix_ms ? oldest : 0;
+    return OK;
+}
+
+/* A gap that cannot be listed or read counts as an unknown gap. */
+static RC list_scope(const struct state_own *own, uint64_t scope, struct writer *out) {
+    const struct audit_gap unknown = gap_until(AUDIT_GAP_UNKNOWN, own->now_unix_ms);
+    AUTO(arena_close) struct arena arena = { 0 };
+    struct state_store_page page = { 0 };
+    arena_init(&arena, ARENA_BYTES);
+    TRY(find_keys(own, scope, &arena, &page));
     for (size_t i = 0; i < page.count; i++) {
         const struct span key = { page.entries[i].key, page.entries[i].key_len };
         struct audit_gap gap = { 0 };

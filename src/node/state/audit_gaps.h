@@ -28,3 +28,7 @@ RC audit_gaps_note_majority(const struct state_own *own, uint64_t loss_number);
 /* Appends the gaps that concern an application, or with 0 all gaps, as audit_gap_write does. Includes those
  * that follow from this node's state. TOO_BIG, NOMEM. */
 RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *out);
+/* Sets *unix_ms to the date of the oldest of the backups that ended the losses of data. What was written earlier
+ * precedes every loss, because a complete backup holds the gaps before it. 0 if there was no loss, or one that no
+ * complete backup ended, or if a majority was lost before that date. TOO_BIG, NOMEM. */
+RC audit_gaps_survived(const struct state_own *own, uint64_t *unix_ms);

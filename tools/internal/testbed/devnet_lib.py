@@ -120,7 +120,7 @@ class Devnet:
         process = {"name": name, "pid": child.pid, "started": started_at(child.pid),
                    "log": str(log)}
         if before:
-            before.update(process)
+            before.update(process, is_shut_down=False)
         else:
             self.state["processes"].append(process)
         self.save()

@@ -88,8 +88,19 @@ const struct app_file *ctl_running_app(void) {
     return running.file.format == 0 ? NULL : &running.file;
 }
 
+static void note_cb(void *ctx, const struct keeper_note *note) {
+    (void)ctx;
+    if (note->event == KEEPER_BYPASSED) {
+        ctl_warn("warning: the record of %s has another type or generation than the "
+                 "application file, as after a loss of data. This command uses the file's key; "
+                 "clients without the file use another.",
+                 note->key->name);
+    }
+}
+
 static enum ctl_exit call_guarded(const struct ctl_options *o, struct novakms *client) {
-    const struct keeper_cfg keeper = { .guard = { &running.file, running.seen } };
+    const struct keeper_cfg keeper = { .guard = { &running.file, running.seen },
+                                       .note_cb = note_cb };
     if (client_app_attach(client, &keeper).err != E_OK) {
         ctl_complain("out of memory.");
         return CTL_OTHER;

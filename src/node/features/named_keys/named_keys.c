@@ -6,6 +6,9 @@
 
 #include "dispatch/checks.h"
 #include "features/named_keys/key_use.h"
+#include "state/audit_gaps.h"
+#include "state/history.h"
+#include "state/moment.h"
 
 /* Keys cannot be deleted, so new keys leave this fraction of the quota to values, locks and secrets. */
 #define RESERVE_DIVISOR 4u
@@ -322,12 +325,28 @@ enum dispatch_outcome named_keys_create_key(struct dispatch_worker *worker,
 
 /* ---- Reading ---- */
 
+static RC read_survival(const struct state_shared *shared, uint64_t *unix_ms) {
+    struct replica_now now;
+    struct replica_state state;
+    const struct store *store = state_lock_now(shared, &now);
+    replica_own_state(shared->replica, store, &now, &state);
+    state_store_unlock(shared->kv, false);
+    const struct state_own own = { shared, state.secret_hash, now.unix_ms };
+    return audit_gaps_survived(&own, unix_ms);
+}
+
 enum dispatch_outcome named_keys_describe_key(struct dispatch_worker *worker,
                                               struct dispatch_call *call,
                                               const Novakms__V1__DescribeKeyRequest *in,
                                               Novakms__V1__DescribeKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     DISPATCH_TRY(key_use_read(&use, true));
+    if (state_history_has_loss(worker->shared, call->now_unix_ms)) {
+        const struct rc rc = read_survival(worker->shared, &out->survived_unix_ms);
+        if (rc.err != E_OK) {
+            return dispatch_fail_internal(call, rc);
+        }
+    }
     return describe(call, in->name, &use.record, &out->key);
 }
 

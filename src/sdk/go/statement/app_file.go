@@ -18,6 +18,7 @@ const fileBytesMax = 1 << 20
 
 var (
 	entryPattern = regexp.MustCompile(`^(?:export )?(\w+) ?= ?(?:'([^']*)'|"([^"]*)"|([^ '"#][^'"#]*))(?: ?#.*)?$`)
+	lineEnd      = regexp.MustCompile(`\r\n?|\n`)
 	runPattern   = regexp.MustCompile(`^(?:(\d{1,9})-)?(\d{1,9})(?:@(\d{1,3}))?$`)
 )
 
@@ -29,7 +30,7 @@ func parseAppFile(content []byte) (appFile, error) {
 		return nil, invalid("app: must have at most 1 MiB")
 	}
 	file := appFile{}
-	for i, line := range strings.Split(strings.TrimPrefix(string(content), "\ufeff"), "\n") {
+	for i, line := range lineEnd.Split(strings.TrimPrefix(string(content), "\ufeff"), -1) {
 		if line = strings.Join(strings.Fields(line), " "); line == "" || line[0] == '#' {
 			continue
 		}

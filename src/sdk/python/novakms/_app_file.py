@@ -23,7 +23,7 @@ class AppFile:
         if len(content) > _FILE_BYTES_MAX:
             raise InvalidArgument("app: must have at most 1 MiB")
         self._entries: dict[str, str] = {}  # A key's entry is named "key NAME".
-        for number, text in enumerate(content.decode("utf-8-sig", "replace").split("\n"), 1):
+        for number, text in enumerate(re.split(r"\r\n?|\n", content.decode("utf-8-sig", "replace")), 1):
             line = " ".join(text.split())
             if not line or line.startswith("#"):
                 continue

@@ -24,7 +24,8 @@ export class AppFile {
 
   constructor(content: Uint8Array) {
     if (content.length > FILE_BYTES_MAX) refuse("app: must have at most 1 MiB");
-    for (const [at, text] of new TextDecoder().decode(content).split("\n").entries()) {
+    const lines = new TextDecoder().decode(content).split(/\r\n?|\n/);
+    for (const [at, text] of lines.entries()) {
       const line = text.trim().replace(/\s+/g, " ");
       if (!line || line.startsWith("#")) continue;
       const found = ENTRY.exec(line);

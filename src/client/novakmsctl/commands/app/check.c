@@ -94,11 +94,12 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
     c->matched_count += key != NULL ? 1 : 0;
     if (key != NULL && app_key_replaces(key, &record, info)) {
         record.is_per_user = key->is_per_user;
-        add_problem(c, &record,
-                    "%s existed before the file declared it as new, and the file would change it. "
-                    "Make the file with novakmsctl app init --from. Or delete the key's note and, "
-                    "with the version in use as current, replace line %zu with:",
-                    key->name, key->line);
+        add_problem(
+            c, &record,
+            "%s existed before the file declared it as new, and the file would change it. "
+            "Make the file with novakmsctl app init --from. Or set added=0 in the key's note and, "
+            "with the version in use as current, replace line %zu with:",
+            key->name, key->line);
     } else if (key != NULL) {
         compare_key(c, key, &record);
     } else if (record.current_version != 0) {

@@ -28,7 +28,8 @@ const char *ctl_like_difference(const struct app_key *key, const struct app_key 
         return "differs in its type, or in being per-user or public, and a key never changes";
     }
     return key == NULL || key->newest_version < model->newest_version
-               ? "is missing, or lacks a version; run `novakmsctl app key sync`"
+               ? "is missing, or lacks a version; run `novakmsctl app key sync` with the same "
+                 "--like and --app"
                : NULL;
 }
 

@@ -121,10 +121,12 @@ class DescribeKeyRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ...) -> None: ...
 
 class DescribeKeyResponse(_message.Message):
-    __slots__ = ["key"]
+    __slots__ = ["key", "survived_unix_ms"]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    SURVIVED_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
     key: KeyInfo
-    def __init__(self, key: _Optional[_Union[KeyInfo, _Mapping]] = ...) -> None: ...
+    survived_unix_ms: int
+    def __init__(self, key: _Optional[_Union[KeyInfo, _Mapping]] = ..., survived_unix_ms: _Optional[int] = ...) -> None: ...
 
 class DisableKeyRequest(_message.Message):
     __slots__ = ["name", "version"]
