@@ -279,6 +279,10 @@ static char *printed(void (*print)(const struct node_config *config, FILE *out),
 }
 
 /* The lower case name has precedence, and an empty variable counts as none. */
+static void print_settings(const struct node_config *settings, FILE *out) {
+    config_print(settings, config_rows(), out);
+}
+
 static void test_proxy(void **state) {
     (void)state;
     struct node_config config = { 0 };
@@ -291,7 +295,7 @@ static void test_proxy(void **state) {
     assert_ok(config_load(&config, 0, get_pair, both, errors));
     assert_string_equal(config.proxy.target.host, "low");
     assert_string_equal(config.proxy.except, "low.example");
-    char *text = printed(config_print, &config);
+    char *text = printed(print_settings, &config);
     assert_non_null(strstr(text, "https_proxy=http://(hidden)@low:1\n"));
     assert_non_null(strstr(text, "no_proxy=low.example\n"));
     assert_null(strstr(text, "word"));
@@ -306,7 +310,7 @@ static void test_proxy(void **state) {
     config_close(&config);
     const char *none[] = { NULL };
     assert_ok(config_load(&config, 0, get_pair, none, errors));
-    text = printed(config_print, &config);
+    text = printed(print_settings, &config);
     assert_non_null(strstr(text, "https_proxy=\nno_proxy=\n"));
     free(text);
 }
@@ -318,7 +322,7 @@ static void test_keys_in_urls_are_not_printed(void **state) {
     const char *pairs[] = { "NODE_URL", "https://kms.example/node", "HELIOS_RPC_URL",
                             "http://127.0.0.1:8545/v2/s3cret", NULL };
     assert_ok(config_load(&config, 0, get_pair, pairs, errors));
-    char *text = printed(config_print, &config);
+    char *text = printed(print_settings, &config);
     assert_non_null(strstr(text, "HELIOS_RPC_URL=http://127.0.0.1:8545/(hidden)\n"));
     assert_non_null(
         strstr(text, "NODE_URL=https://kms.example/node\n")); /* It is in the registry. */
@@ -466,7 +470,7 @@ static void test_secret_is_never_printed(void **state) {
     assert_ok(config_load(&config, 0, get_pair, pairs, errors));
     assert_true(config.has_master_secret);
     assert_int_equal(config.master_secret[31], 15);
-    char *text = printed(config_print, &config);
+    char *text = printed(print_settings, &config);
     assert_non_null(strstr(text, "MASTER_SECRET_HEX=(set)\n"));
     assert_null(strstr(text, "0b0c0d"));
     free(text);
