@@ -138,6 +138,11 @@ static bool is_required(const struct rotation *r, const struct rotation_held *th
             (theirs->is_used && theirs->entry.number > r->chain.count));
 }
 
+static void note_use(struct rotation *r, uint32_t number) {
+    r->was_used_elsewhere[number] = true;
+    r->heard_newest = number > r->heard_newest ? number : r->heard_newest;
+}
+
 void rotation_hear(struct rotation *r, const struct rotation_report *member) {
     if (member->source != ADOPTION_FROM_ADMITTED_MEMBER ||
         !generation_hash_equal(member->root, r->own.root) || !rotation_shares_branch(r, member)) {
@@ -158,8 +163,8 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
         if (ours == NULL && theirs->is_ready && rotation_is_viable(r, theirs)) {
             r->was_ready_elsewhere[theirs->entry.number] = true;
         }
-        if (theirs->is_used && theirs->entry.number > r->heard_newest) {
-            r->heard_newest = theirs->entry.number;
+        if (theirs->is_used) {
+            note_use(r, theirs->entry.number);
         }
         has_all = has_all &&
                   (!is_required(r, theirs) || rotation_judge(r, theirs, member) == ADOPTION_REFUSE);
@@ -313,19 +318,25 @@ RC rotation_skip(struct rotation *r, uint32_t number,
 
 /* ---- The custodians' declaration ---- */
 
-/* Returns true if a member has used a descendant of the newest generation. A node that was behind may also have heard
- * of another branch. The contract must be full. */
-static bool has_heard_successor(const struct rotation *r) {
+/* Returns true if the chain's entry with this number descends from the node's newest generation. */
+static bool is_successor(const struct rotation *r, uint32_t number) {
     const uint32_t newest = rotation_newest(r);
-    if (r->heard_newest <= newest) {
-        return false;
-    }
-    const uint8_t *hash = r->chain.at[r->heard_newest - 1].hash;
-    for (uint32_t number = r->heard_newest; number > newest; number--) {
+    const uint8_t *hash = r->chain.at[number - 1].hash;
+    for (; number > newest; number--) {
         const struct generation_entry *entry = &r->chain.at[number - 1];
         hash = generation_hash_equal(entry->hash, hash) ? entry->parent_hash : hash;
     }
     return generation_hash_equal(hash, rotation_report_newest(&r->own));
+}
+
+/* A node that was behind may also have heard of another branch, so the highest number alone does not decide. */
+static bool has_heard_successor(const struct rotation *r) {
+    for (uint32_t number = rotation_newest(r) + 1; number <= r->chain.count; number++) {
+        if (r->was_used_elsewhere[number] && is_successor(r, number)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Custodians name the generation that stays, not the entries that are void. Their word is therefore of no use on a

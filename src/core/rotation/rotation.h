@@ -76,6 +76,7 @@ struct rotation {
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
     uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
+    bool was_used_elsewhere[GENERATION_MAX + 1]; /* By number: by such a member. */
     /* By number: a member has reported a ready generation that this node lacked. */
     bool was_ready_elsewhere[GENERATION_MAX + 1];
     uint8_t final[GENERATION_HASH_BYTES]; /* From rotation_declare_final; zero: none. */

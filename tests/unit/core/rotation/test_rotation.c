@@ -410,6 +410,25 @@ static void test_another_branch_is_no_successor(void **state) {
     assert_true(has_authority(&a, 99));
 }
 
+static void test_another_branch_hides_no_successor(void **state) {
+    (void)state;
+    append_child(1, 0);
+    append_child(2, 1);
+    append_child(3, 0);
+    fill_with_children_of(0);
+    assert_ok(rotation_recover(&b.r, ADOPTION_FROM_ANYONE, &chain, secrets[3]));
+    rotation_report(&b.r, &report);
+    rotation_hear(&a.r, &report);
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
+    rotation_note_chain(&a.r, &chain);
+    assert_ok(rotation_check_final(&a.r, hashes[1], &why));
+    rotation_report(&a.r, &report);
+    report.held[report.held_count++] =
+        (struct rotation_held){ .entry = chain.at[1], .is_used = true };
+    rotation_hear(&a.r, &report);
+    assert_err_equal(rotation_declare_final(&a.r, hashes[1], &why), E_INVALID);
+}
+
 static void test_a_generation_with_a_real_successor_is_not_final(void **state) {
     (void)state;
     assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
@@ -600,6 +619,7 @@ int main(void) {
         cmocka_unit_test_setup(test_authority_needs_a_recent_read_without_a_later_entry, setup),
         cmocka_unit_test_setup(test_a_final_generation_voids_later_entries, setup),
         cmocka_unit_test_setup(test_another_branch_is_no_successor, setup),
+        cmocka_unit_test_setup(test_another_branch_hides_no_successor, setup),
         cmocka_unit_test_setup(test_a_generation_with_a_real_successor_is_not_final, setup),
         cmocka_unit_test_setup(test_an_entry_that_a_member_had_ready_is_no_mistake, setup),
         cmocka_unit_test_setup(test_held_descendant_is_another_branch_with_approval, setup),
