@@ -117,6 +117,18 @@ def test_a_forked_folder_syncs_but_needs_a_decision(cluster: Cluster, tmp_path: 
     assert "Decide: destroy" in sync(user, 1).stdout
 
 
+def test_a_new_folder_hides_no_fork(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    user = custodian(cluster, tmp_path)
+    sync(user, 1)
+    # As if the last sync had reached the other branch.
+    settings, = user.home.rglob(".sync-*")
+    other = field(1, "generation-keccak256")[-64:]
+    settings.write_text(json.dumps({**json.loads(settings.read_text()), "generation_hash": other}))
+    done = user.run("custodian", "sync", "--out", "new", code=1)
+    assert other in done.stderr and "Decide: " + FORKED in done.stdout
+    user.run("custodian", "sync")
+
+
 def test_no_share_of_another_branch_is_saved(cluster: Cluster, tmp_path: pathlib.Path) -> None:
     user, node = custodian(cluster, tmp_path), cluster.node(1)
     for path in user.shares.glob("*-generation-2-*"):

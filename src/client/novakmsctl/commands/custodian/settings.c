@@ -101,17 +101,38 @@ static void search_cb(void *ctx, struct ctl_share_file *file, const char *share_
         search->is_found || !search->has_hash || custody_yields(&share, search->hash);
 }
 
+static struct search search_for_remembered(const struct ctl_settings *settings) {
+    const char *hex = json_string_value(json_object_get(settings->latest, "generation_hash"));
+    struct search search = { 0 };
+    search.has_hash =
+        hex != NULL && hex_decode(span_str(hex), search.hash, sizeof(search.hash)).err == E_OK;
+    return search;
+}
+
+bool ctl_settings_check_descent(const struct ctl_settings *settings, const char *dir) {
+    char buffer[PATH_MAX];
+    char hex[HEX_TEXT_BYTES(GENERATION_HASH_BYTES)];
+    struct search search = search_for_remembered(settings);
+    if (!search.has_hash ||
+        (ctl_share_folder_walk(ctl_path(dir, buffer), &search, search_cb) && search.is_found)) {
+        return true;
+    }
+    hex_encode((struct span){ search.hash, sizeof(search.hash) }, hex);
+    ctl_warn("warning: no share in %s descends from the generation of your last sync, 0x%s. If you "
+             "have left that generation on purpose, sync again. Otherwise give no share of this "
+             "folder.",
+             dir, hex);
+    return false;
+}
+
 bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named) {
     const json_t *remembered = json_object_get(settings->latest, "out");
     const char *dir = json_string_value(remembered);
     json_auto_t *path = named == NULL ? NULL : absolute(named);
-    const char *hex = json_string_value(json_object_get(settings->latest, "generation_hash"));
-    struct search search = { 0 };
+    struct search search = search_for_remembered(settings);
     if (dir == NULL || (named != NULL && !json_equal(path, remembered))) {
         return true;
     }
-    search.has_hash =
-        hex != NULL && hex_decode(span_str(hex), search.hash, sizeof(search.hash)).err == E_OK;
     if (!ctl_share_folder_walk(dir, &search, search_cb)) {
         return false;
     }

@@ -24,6 +24,8 @@ enum ctl_exit ctl_settings_apply(struct ctl_settings *settings, struct ctl_optio
  * an outdated copy. Such a folder would accept another branch.
  * `named` is --out, or NULL. If it names that folder, the error is only a warning; any other folder passes. */
 bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *named);
+/* Returns false if `dir` still has no such share after a fetch, so that the fetched share is of another branch. */
+bool ctl_settings_check_descent(const struct ctl_settings *settings, const char *dir);
 
 enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };
 /* Compares a fetched share with those of the last successful sync. */

@@ -250,6 +250,9 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     code = code == CTL_DONE
                ? ctl_recovery_check_quietly(o, s->nodes, o->out, &s->receipt.has_forked)
                : code;
+    if (code == CTL_DONE && !ctl_settings_check_descent(&s->settings, o->out)) {
+        s->receipt.has_forked = true;
+    }
     code = code == CTL_DONE && !ctl_settings_save(&s->settings, o, &s->receipt) ? CTL_OTHER : code;
     code = code == CTL_DONE ? ctl_recovery_report_ready(s->nodes, &s->receipt) : code;
     s->is_ready = code == CTL_DONE;
