@@ -157,6 +157,8 @@ static void read_command(struct scanner *s, const char *name, struct ctl_docker_
     }
     if (is_production) {
         *value = value->kind == CTL_DOCKER_ABSENT ? found : unknown;
+    } else if (found.kind != CTL_DOCKER_ABSENT && value->kind != CTL_DOCKER_ABSENT) {
+        *value = unknown; /* CMake's cache may keep the tree a production build. */
     }
 }
 
