@@ -605,6 +605,16 @@ def test_a_copied_declaration_rotates_no_existing_key(world: World, old: Made) -
         assert (done.returncode, "app init --from" in done.stderr) == (status, status != 0), done.stderr
         assert world.direct.DescribeKey(name).key.newest_version == newest
 
+    # The same file is right if a restore has undone the rotation.
+    world.direct.CreateKey("rewound", type="KEY_TYPE_SECP256K1", generation=1)
+    model.write_text(model.read_text().replace("absent", "rewound"))
+    options = world.options([])
+    run("app", "key", "sync", "--like", model, *options[:2])
+    refusal = test_agent_parent.run(*options, "--", "true").stderr
+    with open(str(options[1]), "a") as file:
+        print(re.findall("#novakms-keep: [a-z]+", refusal)[0], file=file)
+    assert test_agent_parent.run(*options, "--", "true").returncode == 0
+
     options = world.options([])  # A deliberate rotation of that key is no mistake.
     for words in "add behind --type secp256k1", "rotate behind", "activate behind":
         run("app", "key", *words.split(), *options[:2])
@@ -623,9 +633,8 @@ def test_a_public_key_returns_without_a_call_that_uses_it(world: World, old: Mad
         address = keys.signer("pay")
         world.lose()
         when_served(lambda: keys.server.call("WhoAmI"))
-        is_review_far = time.monotonic() - began < 30
         eventually("the key is published", lambda: versions().get("pay") == 2)
-        assert not is_review_far or "idle" not in versions()
+        assert "idle" not in versions() or time.monotonic() - began > 30
     options = world.options(lines)[:-2]  # Without an identity.
     assert run("public-key", "pay", "--format", "hex", *options).stdout.strip() == address.hex()
 

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "libnovakms/app_notes.h"
 
 /* Only keys that have failed their check, or passed it a minute ago, cause calls. */
 #define REVIEW_MS 1000u
@@ -86,11 +87,11 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
         corrected = *note->record;
         corrected.is_per_user = note->key->is_per_user;
         LOG(ERROR, "agent.key",
-            "%s existed before the file declared it as new, and the file would change it. Make the "
-            "file with novakmsctl app init --from. Or set added=0 in the key's note and, with the "
-            "version "
-            "in use as current, replace line %zu with: %s",
-            note->key->name, note->key->line, app_key_format(&corrected, line));
+            "%s existed before the file declared it as new, and the file would change "
+            "it. " APP_KEEP_ADVICE
+            "make the file with novakmsctl app init --from. Or set added=0 in the key's note and, "
+            "with the version in use as current, replace line %zu with: %s",
+            note->key->name, note->key->name, note->key->line, app_key_format(&corrected, line));
     } else if (!*is_warned && note->event == KEEPER_SURVIVED) {
         app_key_correct(note->key, note->record, &corrected);
         LOG(ERROR, "agent.key", "%s: replace line %zu with: %s", note->text, note->key->line,

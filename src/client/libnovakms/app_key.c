@@ -269,7 +269,8 @@ uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *
 
 bool app_key_replaces(const struct app_key *key, const struct app_key *record,
                       const Novakms__V1__KeyInfo *info) {
-    if (info->created_unix_ms >= key->note.added_unix_ms || key->current_version == 0) {
+    if (info->created_unix_ms >= key->note.added_unix_ms || key->current_version == 0 ||
+        key->note.is_kept) {
         return false;
     }
     /* A later change may be the work of a later file, from which this image is a rollback. */

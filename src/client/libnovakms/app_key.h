@@ -67,7 +67,7 @@ RC app_key_of_record(const Novakms__V1__KeyInfo *record, struct app_key *out, st
 uint32_t app_key_find_conflict(const struct app_key *key, const struct app_key *record,
                                uint32_t ignored);
 /* Returns true if the key was declared as new, but the cluster had it already, with another type or generation or with
- * another version in use. No loss of data explains that. `record` is app_key_of_record of `info`. */
+ * another version in use. A kept key replaces nothing. `record` is app_key_of_record of `info`. */
 bool app_key_replaces(const struct app_key *key, const struct app_key *record,
                       const Novakms__V1__KeyInfo *info);
 /* Sets *out to the key with the record's type, visibility and versions. */

@@ -95,8 +95,8 @@ RC app_notes_read(struct span text, struct app_file *file, struct status *why) {
             app_notes_renew(file, &intended);
             return FAIL(
                 why, MALFORMED,
-                "line %zu adds a version to a retired generation, as after a merge. If it "
-                "was ever deployed, make \"%s\" the key's only note. Otherwise undo the change, "
+                "line %zu adds a version to a retired generation, as after a merge. If the "
+                "cluster ever had it, make \"%s\" the key's only note. Otherwise undo the change, "
                 "and repeat novakmsctl app key add or rotate",
                 key->line, app_notes_format(file, &intended, note));
         }

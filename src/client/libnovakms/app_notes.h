@@ -27,3 +27,8 @@ void app_notes_renew(const struct app_file *file, struct app_key *key);
 /* Writes a key's note, or with NULL the pin's, without a line end. Returns text, or NULL if there is no note. */
 const char *app_notes_format(const struct app_file *file, const struct app_key *key,
                              char text[static APP_NOTE_BYTES]);
+
+/* Precedes any advice to correct a key, which would change the wallets of such an application. Takes the key's name. */
+#define APP_KEEP_ADVICE                                                              \
+    "If the application already uses the file's key, add the line \"" APP_KEEP_START \
+    " %s\" to the file. Otherwise "

@@ -237,19 +237,19 @@ static void take_record(struct keeper *k, const Novakms__V1__KeyInfo *record) {
     }
     if (app_key_replaces(k->check.key, &k->check.record, record)) {
         status_set(&why, STATUS_FAILED_PRECONDITION,
-                   "the application file would change the existing key %s; adopt existing keys "
-                   "with novakmsctl app init --from",
-                   k->check.key->name);
+                   "the application file would change the existing key %s. " APP_KEEP_ADVICE
+                   "adopt existing keys with novakmsctl app init --from",
+                   k->check.key->name, k->check.key->name);
         end_check(k, KEEPER_EXISTING, &why);
         return;
     }
     guard_see(&k->cfg.guard.seen[k->check.key - k->cfg.guard.file->keys], record);
     if (contradicts_survivor(k, record) && !k->check.key->note.is_kept) {
-        status_set(&why, STATUS_FAILED_PRECONDITION,
-                   "the key %s had another type or generation before any loss of data. If the "
-                   "application already uses the file's key, add the line \"" APP_KEEP_START
-                   " %s\" to the file. Otherwise correct the key's line",
-                   k->check.key->name, k->check.key->name);
+        status_set(
+            &why, STATUS_FAILED_PRECONDITION,
+            "the key %s had another type or generation before any loss of data. " APP_KEEP_ADVICE
+            "correct the key's line",
+            k->check.key->name, k->check.key->name);
         end_check(k, KEEPER_SURVIVED, &why);
         return;
     }

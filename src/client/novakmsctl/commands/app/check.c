@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "libnovakms/app_notes.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/like.h"
 #include "novakmsctl/commands/app/plan.h"
@@ -57,12 +58,15 @@ static void compare_key(struct check *c, const struct app_key *key, const struct
     struct app_key corrected;
     app_key_correct(key, record, &corrected);
     const uint32_t conflict = app_key_find_conflict(key, record, key->retired_version);
-    if (conflict != 0) {
+    if (conflict != 0 && key->note.is_kept) {
+        ctl_warn("warning: the file keeps %s, although the cluster's record has another key.",
+                 key->name);
+    } else if (conflict != 0) {
         add_problem(c, &corrected,
-                    "version %" PRIu32 " of %s is another key in the cluster's record. If the "
-                    "application used this version before the cluster lost data, keep the file. "
-                    "Otherwise replace line %zu with:",
-                    conflict, key->name, key->line);
+                    "version %" PRIu32
+                    " of %s is another key in the cluster's record. " APP_KEEP_ADVICE
+                    "replace line %zu with:",
+                    conflict, key->name, key->name, key->line);
     } else if (key->is_public != record->is_public) {
         add_problem(c, &corrected,
                     "%s is %s in the cluster, which cannot change. Replace line %zu with:",
@@ -96,10 +100,11 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
         record.is_per_user = key->is_per_user;
         add_problem(
             c, &record,
-            "%s existed before the file declared it as new, and the file would change it. "
-            "Make the file with novakmsctl app init --from. Or set added=0 in the key's note and, "
+            "%s existed before the file declared it as new, and the file would change "
+            "it. " APP_KEEP_ADVICE
+            "make the file with novakmsctl app init --from. Or set added=0 in the key's note and, "
             "with the version in use as current, replace line %zu with:",
-            key->name, key->line);
+            key->name, key->name, key->line);
     } else if (key != NULL) {
         compare_key(c, key, &record);
     } else if (record.current_version != 0) {
