@@ -281,6 +281,7 @@ static char *printed(void (*print)(const struct node_config *config, FILE *out),
 /* The lower case name has precedence, and an empty variable counts as none. */
 static void print_settings(const struct node_config *settings, FILE *out) {
     config_print(settings, config_rows(), out);
+    config_print(settings, config_build_rows(), out);
 }
 
 static void test_proxy(void **state) {
