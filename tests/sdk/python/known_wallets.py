@@ -28,6 +28,11 @@ class KnownWallets(unittest.TestCase):
         with self.assertRaises(novakms.KeyChanged):
             self.kms.wallet("users", 1, expected_public_key=b"another")
 
+    def test_a_growing_pool_forgets_nothing(self) -> None:
+        self.calls("users", 1)
+        with mock.patch("novakms._channel.Channel._pop", return_value=None):  # All are busy.
+            self.assertEqual(self.calls("users", 2, 1), 1)
+
     def test_a_frozen_clock_confirms_nothing(self) -> None:
         self.assertEqual(self.calls("users", 1, 1, step=0), 2)
 

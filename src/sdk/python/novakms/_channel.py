@@ -28,6 +28,7 @@ class Channel:
         self._pid = os.getpid()
         self._idle: list[Connection] = []
         self._is_closed = False
+        self._socket_id: object = None
         self.wallets = WalletCache()
 
     def _pop(self) -> Connection | None:
@@ -50,13 +51,24 @@ class Channel:
             with contextlib.suppress(OSError):
                 connection.sock.shutdown(socket.SHUT_RDWR)
         connection.sock.close()
+        self._socket_id = None
+
+    def _check_agent(self) -> None:
+        """Another agent may have another file. Wallets stay known only if the pool merely grows."""
+        socket_id = None
+        with contextlib.suppress(OSError, ValueError):
+            file = os.stat(self._path)
+            socket_id = file.st_ino, file.st_ctime_ns
+        if socket_id is None or socket_id != self._socket_id:
+            self.wallets = WalletCache()
+        self._socket_id = socket_id
 
     def _take(self) -> Connection:
         while connection := self._pop():
             if connection.is_alive():
                 return connection
             self._disconnect(connection)
-        self.wallets = WalletCache()  # This may be another agent, with another file.
+        self._check_agent()
         return FrameConnection(self._path)
 
     def call(self, call: Call[T], deadline: float) -> Generator[Wait, None, T]:
