@@ -147,6 +147,8 @@ def test_an_upgrade_and_a_rotation_do_not_mix(world: World, tmp_path: pathlib.Pa
     assert "exports nothing under a retired one" in backup().stderr
     eventually("doctor names the cause", lambda: "different generations" in " ".join(
         users[0].run("doctor", code=None).stdout.split()), every_s=1)
+    eventually("doctor picks no side",
+               lambda: "--give-up" not in users[0].run("doctor", code=None).stdout, every_s=1)
     assert "1 of 2 given" in users[0].give(generation=1).stdout
     users[1].give(generation=1)
     eventually("the new node switches", lambda: rotation(world, 2).newest_generation == 1, every_s=0.3)

@@ -447,9 +447,6 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
     }
     /* The side to keep has a majority, and the newest instance: after a recovery, it has served last. */
     size_t kept_idx = ctl_set_first(&known);
-    for (size_t i = 0; i < s->count; i++) { /* If none has a majority, the generation decides. */
-        kept_idx = known.has[i] && s->at[i].generation > s->at[kept_idx].generation ? i : kept_idx;
-    }
     for (size_t i = 0; i < s->count; i++) {
         kept_idx = able.has[i] ? i : kept_idx;
     }
@@ -475,7 +472,11 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
               "on, old nodes that return after a recovery on another version never join: decide "
               "which "
               "side stays, and give up the other. A selective restore can read the saved files.");
-    ctl_advise_give_up(item, s, &others);
+    if (has_rotated && able.count == 0) {
+        ctl_item_save(item, s, &known); /* The higher generation may be an attacker's. */
+    } else {
+        ctl_advise_give_up(item, s, &others);
+    }
     return true;
 }
 
