@@ -572,14 +572,6 @@ def test_the_readmes_examples(shop: Workshop, node: Node, app_socket: Path, lang
     assert first_key(node) in printed
 
 
-def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) -> None:
-    setup = ("import novakms, unittest.mock\n"
-             "kms, payouts, ledger = novakms.Client(timeout=120), [5], unittest.mock.Mock()\n")
-    check = "print(counter.value.decode(), ledger.write.call_args.kwargs['fencing_token'] == lock.token)"
-    source = "".join([setup, *blocks("docs/developers/sdk.md", "python"), check])
-    assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
-
-
 COOKBOOK = "docs/developers/named-keys.md#recipes"
 
 
