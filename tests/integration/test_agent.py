@@ -310,31 +310,31 @@ def test_http_connections_are_bounded_and_do_not_block_the_exit(node: Node) -> N
         assert conns[127].getresponse().status == 200
 
 
-if not harness.sanitized():  # Their shadow memory has terabytes.
-    def test_no_key_outlasts_its_call(node: Node) -> None:
-        env = harness.preload("dumpable.so")
-        with Agent("--dev-dir", node.dir, "--platform-port", 0, **env) as agent:
-            value = os.urandom(32)
-            for count in 10000, 1:
-                agent.call("Put", key=b"wiped", value=value * count)
-                agent.call("Get", key=b"wiped")
-            plaintext = os.urandom(32)
-            agent.call("KeyService/CreateKey", name="wiped", type="KEY_TYPE_XAES_256_GCM")
-            for count in 10000, 1:
-                encrypted = agent.call("KeyService/Encrypt", name="wiped", plaintext=plaintext * count)
-                agent.call("KeyService/Decrypt", name="wiped", ciphertext=encrypted.ciphertext)
-            text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
-            assert platform_request(agent, "POST", "/v1/app-wallet/sign", {"message": "m"}, {})[0] == 200
-            wallet = printed(node, "get", "wallet/eth/app/main/private_key")
-            key = agent.call("Derive", path=b"wiped").key
-            # Past those calls and the loop's first tick, where libuv on Debian 13 spills registers.
-            ticked = time.monotonic() + 0.5
-            eventually("a tick", lambda: time.monotonic() > ticked)
-            identity = bytes.fromhex((node.dir / "app.key").read_text())
-            for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
-                secrets = identity, value, plaintext, text, key, wallet
-                eventually("all else is wiped", lambda: expected == [
-                    s for s in secrets if harness.memory_has(pid, s)], deadline_s=10)
+@pytest.mark.skipif(harness.sanitized(), reason="a sanitizer's shadow memory is too large to search")
+def test_no_key_outlasts_its_call(node: Node) -> None:
+    env = harness.preload("dumpable.so")
+    with Agent("--dev-dir", node.dir, "--platform-port", 0, **env) as agent:
+        value = os.urandom(32)
+        for count in 10000, 1:
+            agent.call("Put", key=b"wiped", value=value * count)
+            agent.call("Get", key=b"wiped")
+        plaintext = os.urandom(32)
+        agent.call("KeyService/CreateKey", name="wiped", type="KEY_TYPE_XAES_256_GCM")
+        for count in 10000, 1:
+            encrypted = agent.call("KeyService/Encrypt", name="wiped", plaintext=plaintext * count)
+            agent.call("KeyService/Decrypt", name="wiped", ciphertext=encrypted.ciphertext)
+        text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
+        assert platform_request(agent, "POST", "/v1/app-wallet/sign", {"message": "m"}, {})[0] == 200
+        wallet = printed(node, "get", "wallet/eth/app/main/private_key")
+        key = agent.call("Derive", path=b"wiped").key
+        # Past those calls and the loop's first tick, where libuv on Debian 13 spills registers.
+        ticked = time.monotonic() + 0.5
+        eventually("a tick", lambda: time.monotonic() > ticked)
+        identity = bytes.fromhex((node.dir / "app.key").read_text())
+        for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
+            secrets = identity, value, plaintext, text, key, wallet
+            eventually("all else is wiped", lambda: expected == [
+                s for s in secrets if harness.memory_has(pid, s)], deadline_s=10)
 
 
 # --- identity ----------------------------------------------------------------------------------------
