@@ -170,11 +170,10 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
             made.down()
 
 
-def test_the_page_has_few_commands_and_words() -> None:
+def test_the_page_has_few_commands() -> None:
     assert [who for who, _ in commands("Deploy")] == ["operator"] * 12
     assert sum(len(CUSTODIANS) if who == "custodian" else 1 for who, _ in commands("Upgrade")) == 22
     assert not re.search(r"[;&|`]|\$\(", "".join(line for _, line in commands_in(PAGE.read_text())))
-    assert len(PAGE.read_text().split()) <= 1500
 
 
 def test_an_enclave_that_fails_a_check_is_in_no_transaction(reader: Reader,

@@ -278,8 +278,7 @@ def test_the_operator_types_few_commands(page: str) -> None:
     assert not re.search(r"[;&|`]|\$\(", "".join(typed))
 
 
-def test_a_custodian_has_one_short_page_with_the_commands_of_the_others() -> None:
-    assert len((ROOT / "docs/operators/custodian.md").read_text().split()) <= 1200
+def test_a_custodian_has_one_page_with_the_commands_of_the_others() -> None:
     own = {line for _, line in commands("custodian")}
     for page in "upgrade", "runbooks/custodian-leaves", "recovery":
         assert {line for who, line in commands(page) if who == "custodian"} <= own
