@@ -24,6 +24,7 @@ import pytest
 import harness
 import plain_runtime
 from agent_process import Agent, fails, platform_request
+from attestation_lib import CLIENT_ENVIRONMENT
 from aws_port import Port
 from harness import BUILD, DEADLINE_S, Node, frame_pb, parse_address, program
 from scenario import await_state, devnet, members, plain_devnet, run, shell, status
@@ -439,6 +440,38 @@ def test_an_impostor_gets_no_call_and_no_say(enclave: Enclave, name: str) -> Non
     assert set(impostor.methods) <= {"Attest", "ProveSigner"}
     if name == "forgets tickets":
         assert impostor.methods[:4] == ["Attest", "ProveSigner"] * 2
+
+
+def test_an_impostor_cannot_succeed_a_node_with_that_nodes_proof(allowed: Enclave) -> None:
+    """Anybody can get a node's proof. The port has led to that node a moment ago."""
+    proxy = allowed.proxy(8001, 1)
+    agent = allowed.start(ports=(8001,))
+    await_signature(agent)
+    with harness.Conn(address_of(allowed.net, 1)) as conn:
+        proof = conn.call("KeyService/ProveSigner", int(DEADLINE_S * 1000)).SerializeToString()
+    impostor = allowed.stack.enter_context(
+        Impostor(after_ticket(lambda _, call_id: response(call_id, proof))))
+    proxy.close()
+    allowed.proxy(8001, impostor.address)
+
+    def is_refused() -> bool:
+        message = failure(agent, "Put", key=b"k", value=b"v")[1]
+        assert set(impostor.methods) <= {"Attest", "ProveSigner"}
+        return "another master secret" in message
+
+    await_state("a write gets the cause", is_refused)
+
+
+def test_a_measurement_is_required_too(allowed: Enclave) -> None:
+    impostor = allowed.stack.enter_context(Impostor(after_ticket(error(CODE.NOT_FOUND))))
+    allowed.proxy(8001, 1)
+    allowed.proxy(8002, impostor.address)
+    root = "--attestation-root=" + CLIENT_ENVIRONMENT["NOVAKMS_ATTESTATION_ROOT"]
+    agent = allowed.start(root, "--measurement=0x" + "11" * 32, ports=PORTS[:2])
+    noted(agent, 8001, "is not an accepted one")
+    noted(agent, 8002, "gives no attestation document")
+    assert not agent.is_serving() and "0xbad" not in agent.log.read_text()
+    await_signature(allowed.start(root, "--measurement", allowed.net.way.measurement(1)))
 
 
 def test_lies_on_two_ports_do_not_stop_the_third(allowed: Enclave) -> None:
