@@ -519,6 +519,19 @@ def test_silent_ports_do_not_delay_the_start(allowed: Enclave) -> None:
     assert all(proxy.accepted <= 4 + 1 for proxy in proxies[:2])
 
 
+def test_a_call_leaves_silent_ports_when_another_port_returns(allowed: Enclave) -> None:
+    """The agent's first call has tried every port. It would wait until a silent one is given up."""
+    for port in PORTS[:2]:
+        allowed.occupy(allowed.proxy(port, 1), 4)
+    agent = allowed.start("--timeout=2m")
+    noted(agent, 8003, "no proxy listens")
+    for port in PORTS[:2]:
+        noted(agent, port, "stays silent")
+    allowed.proxy(8003, 3)
+    agent.logged(r"agent\.ready")
+    assert "agent.unready" not in agent.log.read_text()
+
+
 @pytest.mark.parametrize("taken_count", [0, 3])
 def test_no_call_fails_during_renewals(allowed: Enclave, taken_count: int) -> None:
     """There is no other port to fail over to, and other enclaves may have left one worker."""

@@ -27,13 +27,33 @@ static size_t count_proven(const struct novakms *client) {
     return count;
 }
 
+/* Usually calls find the first node. But a call stays with a server that may still connect, and a full vsock-proxy looks
+ * like that for longer than a call lasts. Probes then find a node that has come back behind another port. */
+static bool is_searching(const struct novakms *client) {
+    return client->attester != NULL && count_proven(client) == 0;
+}
+
 /* ---- Keeping standbys ---- */
+
+/* Sends the calls that wait for a connection to the only server that has one, even if it has failed them before. */
+static void redirect_calls(struct novakms *client, const struct client_server *server) {
+    for (struct client_call *call = client->calls; call != NULL; call = call->next) {
+        struct rpc_channel *channel = client->servers[call->server_idx].channel;
+        if (call->channel_call_id != 0 && !rpc_channel_is_connected(channel)) {
+            call->tried_mask &= ~(1u << (server - client->servers));
+            rpc_channel_abandon(channel, call->channel_call_id, false);
+        }
+    }
+}
 
 static void on_probed(const Novakms__V1__WhoAmIResponse *response, void *data) {
     struct client_server *server = data;
     const struct rpc_outcome *outcome = rpc_channel_outcome(server->channel);
     if (response != NULL && !server->is_serving) {
         server->prober->standby.standby_cb(server->target);
+        if (is_searching(server->prober)) {
+            redirect_calls(server->prober, server);
+        }
     }
     server->prober = NULL;
     server->is_serving = response != NULL || outcome->status.reason == REASON_RATE_LIMITED;
@@ -60,7 +80,8 @@ static bool is_due(const struct client_server *server, size_t proven_count, uint
         return false;
     }
     /* A server that has failed for a minute is probably not a node that is starting. */
-    const bool is_urgent = !is_proven && server->failed_probe_count < 60000 / PROBE_URGENT_MS;
+    const bool is_urgent =
+        proven_count == 0 || (!is_proven && server->failed_probe_count < 60000 / PROBE_URGENT_MS);
     return server->probed_at_ms == 0 ||
            now_ms >= server->probed_at_ms + (is_urgent ? PROBE_URGENT_MS : PROBE_MS);
 }
@@ -74,12 +95,13 @@ static void on_upkeep(uv_timer_t *timer) {
         struct client_server *server = &client->servers[i];
         server->is_serving =
             client_server_is_proven(server); /* The proof ends with its connection. */
-        if (i != used_idx && is_due(server, proven_count, uv_now(client->loop)) &&
+        if ((i != used_idx || proven_count == 0) &&
+            is_due(server, proven_count, uv_now(client->loop)) &&
             (next == NULL || server->probed_at_ms < next->probed_at_ms)) {
             next = server;
         }
     }
-    if (next == NULL || proven_count == 0) { /* Calls find the first node. */
+    if (next == NULL || (proven_count == 0 && !is_searching(client))) {
         return;
     }
     const bool has_tried_all = next->probed_at_ms != 0;
