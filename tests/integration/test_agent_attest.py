@@ -532,6 +532,21 @@ def test_a_call_leaves_silent_ports_when_another_port_returns(allowed: Enclave) 
     assert "agent.unready" not in agent.log.read_text()
 
 
+def test_large_requests_and_responses_cross_in_a_proxy(allowed: Enclave) -> None:
+    """A proxy reads no response while it cannot write a request, and a node reads no request while it
+    cannot write its responses."""
+    allowed.proxy(8001, 1)
+    agent = allowed.start("--timeout=2m", ports=(8001,))
+    await_signature(agent)
+    value = os.urandom(1000000)
+    agent.call("Put", key=b"large", value=value)
+    reads = [agent.begin("Get", key=b"large") for _ in range(24)]
+    writes = [agent.begin("Put", key=b"other", value=value) for _ in range(12)]
+    assert all(call.result().value == value for call in reads)
+    for call in writes:
+        call.result()
+
+
 @pytest.mark.parametrize("taken_count", [0, 3])
 def test_no_call_fails_during_renewals(allowed: Enclave, taken_count: int) -> None:
     """There is no other port to fail over to, and other enclaves may have left one worker."""

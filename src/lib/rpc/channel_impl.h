@@ -12,6 +12,10 @@
 /* Limit for the bytes of unanswered requests on one connection. It is at least one frame below the
  * connection's output limit, so a request within the window always fits. */
 #define CHANNEL_WINDOW_BYTES ((size_t)8 * 1024 * 1024)
+/* The window through a relay. vsock-proxy reads no response while it cannot write a request, and a server reads no
+ * request while it cannot write its responses. Requests that follow an unanswered call must therefore fit into the
+ * buffers between the two, of which a node's vsock alone has this size. */
+#define CHANNEL_RELAY_WINDOW_BYTES ((size_t)256 * 1024)
 /* More than a connection decrypts in one wake-up. */
 #define CHANNEL_READ_BYTES ((size_t)128 * 1024)
 
@@ -74,6 +78,9 @@ struct channel_link {
     size_t screen_request_len;
     struct rpc_outcome screen_failure; /* Its code is OK unless the screening has failed. */
     size_t window_used_bytes;
+    /* The size of the call in flight that exceeds the window, or 0. It followed no other call, so the server
+     * reads all of it, and it need not delay later calls. */
+    size_t oversized_bytes;
     unsigned in_flight_count;
     uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of unused slots. */
     struct channel_call *slots[RPC_CHANNEL_IN_FLIGHT_MAX];

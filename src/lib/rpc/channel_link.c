@@ -33,6 +33,10 @@ static void write_frame(struct channel_link *link, const novakms_v1_FrameHeader 
     }
 }
 
+static size_t window_bytes(const struct channel_link *link) {
+    return link->channel->cfg.relay == NULL ? CHANNEL_WINDOW_BYTES : CHANNEL_RELAY_WINDOW_BYTES;
+}
+
 /* A cancelled call frees its share of the window even if its request is unsent, so the output is
  * checked as well. */
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len) {
@@ -40,7 +44,7 @@ bool channel_link_has_capacity(const struct channel_link *link, size_t packed_le
            !net_conn_is_closing(link->conn) && link->in_flight_count < RPC_CHANNEL_IN_FLIGHT_MAX &&
            link->conn->output.len <= CHANNEL_WINDOW_BYTES &&
            (link->in_flight_count == 0 ||
-            packed_len <= CHANNEL_WINDOW_BYTES - link->window_used_bytes);
+            link->window_used_bytes - link->oversized_bytes + packed_len <= window_bytes(link));
 }
 
 bool channel_link_send(struct channel_link *link, struct channel_call *call,
@@ -74,6 +78,7 @@ bool channel_link_send(struct channel_link *link, struct channel_call *call,
     call->sent_at_ms = now_ms;
     link->in_flight_count++;
     link->window_used_bytes += call->packed_len;
+    link->oversized_bytes += call->packed_len > window_bytes(link) ? call->packed_len : 0;
     link->slots[slot] = call;
     call->wire_id = wire_id;
     return true;
@@ -91,6 +96,7 @@ void channel_link_forget(struct channel_link *link, struct channel_call *call, b
     link->in_flight_count--;
     link->free_slots[link->in_flight_count] = slot;
     link->window_used_bytes -= call->packed_len;
+    link->oversized_bytes -= call->packed_len > window_bytes(link) ? call->packed_len : 0;
     if (is_told) {
         novakms_v1_FrameHeader header;
         frame_set_cancel(&header, call->wire_id);
