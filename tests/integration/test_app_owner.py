@@ -78,6 +78,7 @@ class Person:
         self.address = run(PROGRAMS / "cast", "wallet", "address", self.key).stdout.strip().lower()
         net.chain.rpc("anvil_setBalance", self.address, hex(10**20))
         self.env = {"NOVAKMS_CLUSTER": net.state["cluster_file"], "RPC_URL": self.url,
+                    "NOVAKMS_RPC_URL": self.url,
                     "PATH": f"{os.path.dirname(program('novakmsctl'))}:{PROGRAMS}:{os.environ['PATH']}"}
         self.sender = ["--send-with", shlex.join([str(PROGRAMS / "cast"), "send", "--async", "--rpc-url",
                                                   self.url, "--private-key", self.key])]
@@ -104,7 +105,7 @@ class Person:
         return self.app("allow", "pcrs.json", "--app-id", app_id, *(words or ["--role", ROLE]), **how)
 
     def revoke(self, *words: object, **how: Any) -> Done:
-        return self.app("revoke", *words, "--rpc-url", self.url, **how)
+        return self.app("revoke", *words, **how)
 
     def states(self, app_id: int) -> list[str]:
         return [grant["state"] for grant in self.json("grants", "--app-id", app_id)["grants"]]
@@ -190,16 +191,18 @@ def test_grants_show_which_code_has_had_or_will_have_access(net: PlainDevnet, al
     assert bob.states(app) == ["removed", "removed", "cancelled", "cancelled"]
 
 
-def test_the_operators_server_cannot_feign_a_removal(alice: Person, bob: Person) -> None:
+def test_only_the_operator_uses_the_cluster_files_server(alice: Person) -> None:
     app = alice.create()
     alice.send(alice.allow(app, b"vulnerable"))
-    # Any of these could be told that the grant or an offer is gone, or that a handover is complete.
-    for words in ["revoke", "1"], ["transfer", "none"], ["transfer", alice.address]:
-        refused = alice.app(*words, "--app-id", app, code=2)
-        assert "--rpc-url URL" in refused.stderr and refused.stdout == ""
-    assert is_idle(alice.app("transfer", "none", "--app-id", app, "--rpc-url", alice.url))
-    alice.send(alice.revoke(1, "--app-id", app))
-    assert bob.states(app) == ["removed"]
+    del alice.env["NOVAKMS_RPC_URL"]
+    named = "--app-id", app
+    for words in (["create", "--owner", alice.address], ["init", "--new", *named], ["pin", *named],
+                  ["check"], ["allow", "pcrs.json", "--role", ROLE, *named], ["grants", *named],
+                  ["revoke", 1, *named], ["delay", 0, *named], ["transfer", "none", *named]):
+        refused = alice.app(*words, code=2)
+        assert "--rpc-url URL or NOVAKMS_RPC_URL" in refused.stderr and refused.stdout == ""
+    assert is_idle(alice.app("transfer", "none", *named, "--rpc-url", alice.url))
+    assert "cast send" in alice.app("serve", app).stdout and is_idle(alice.app("suspend", app))
 
 
 def test_a_shorter_delay_waits_and_is_not_postponed(net: PlainDevnet, alice: Person) -> None:
@@ -233,7 +236,7 @@ def test_a_safe_creates_serves_allows_and_revokes(net: PlainDevnet, alice: Perso
     shown = alice.json("grants", "--app-id", app)
     assert shown["is_served"] and shown["owner"] == net.safe.address
     assert [grant["measurement"] for grant in shown["grants"]] == 2 * [measurement_of(b"code")]
-    assert execute("revoke", 1, 2, "--app-id", app, "--rpc-url", alice.url)["stops_application"]
+    assert execute("revoke", 1, 2, "--app-id", app)["stops_application"]
     execute("suspend", app)
     assert alice.states(app) == ["removed", "removed"]
     assert not alice.json("grants", "--app-id", app)["is_served"]
@@ -241,13 +244,12 @@ def test_a_safe_creates_serves_allows_and_revokes(net: PlainDevnet, alice: Perso
 
 def test_a_new_owner_learns_of_every_earlier_grant(alice: Person, bob: Person) -> None:
     app = alice.create()
-    accept = ["transfer", bob.address, "--app-id", app, "--rpc-url", bob.url]
+    accept = ["transfer", bob.address, "--app-id", app]
     alice.send(alice.app("transfer", bob.address, "--app-id", app))
     assert f"offered to   {bob.address}" in bob.app("grants", "--app-id", app).stdout
     alice.send(alice.app("transfer", "none", "--app-id", app))
     offer = alice.app("transfer", bob.address, "--app-id", app)
     alice.send(offer)
-    assert "--rpc-url URL" in bob.app(*accept[:-2], code=2).stderr
     acceptance = bob.type(printed_command(offer, "transfer"))
 
     # Alice takes the keys between Bob's check and his transaction, and removes her grant again.
@@ -363,9 +365,8 @@ def test_bad_input_prints_no_transaction(alice: Person) -> None:
     assert "--app-id N" in refusal("grants")
     assert "the KMS itself" in refusal("suspend", 1)
     assert "no application 999" in refusal("serve", 999, code=3)
-    own_server = ["--app-id", app, "--rpc-url", alice.url]
-    assert "never had a grant 7" in refusal("revoke", 7, *own_server, code=3)
-    assert "GRANT must be" in refusal("revoke", "0x12", *own_server)
+    assert "never had a grant 7" in refusal("revoke", 7, "--app-id", app, code=3)
+    assert "GRANT must be" in refusal("revoke", "0x12", "--app-id", app)
     for delay in "31d", "5", "1500ms":
         assert "at most 30d" in refusal("delay", delay, "--app-id", app)
     assert "--owner" in refusal("create")
@@ -434,11 +435,13 @@ def developer(cluster: PlainDevnet, home: pathlib.Path) -> Person:
 
 def test_each_command_prints_the_next(cluster: PlainDevnet, tmp_path: pathlib.Path) -> None:
     alice, operator = developer(cluster, tmp_path / "alice"), Person(cluster, tmp_path / "op", ADMIN_KEY)
+    del alice.env["NOVAKMS_RPC_URL"], operator.env["NOVAKMS_RPC_URL"]  # Printed commands must not need it.
     file, check = alice.home / "novakms.app", 'novakmsctl app check --measurement "$MEASUREMENT"'
     ctl("app", "init", "--new", cwd=alice.home)
     alice.app("key", "add", "users", "--type", "secp256k1", "--per-user")
-    created = alice.app("create", "--owner", alice.address, *alice.sender)
+    created = alice.app("create", "--owner", alice.address, "--rpc-url", alice.url, *alice.sender)
     pinned = alice.type(printed_command(created, "pin"))
+    alice.env["NOVAKMS_RPC_URL"] = alice.url
     assert "format=2\n" in file.read_text() and f"\nhosts='{ROLE}'\n" in file.read_text()
     shown = alice.json("show")
     assert (shown["nodes"], shown["roles"]) == (["vsock:8001", "vsock:8002", "vsock:8003"], [ROLE])
@@ -495,7 +498,6 @@ def test_no_foreign_application_is_adopted(cluster: PlainDevnet, tmp_path: pathl
     assert f"--app-id {taken} " in init
     assert f"Application {taken + 1} belongs to --owner" in alice.type(init, code=4).stderr
     assert "needs --owner" in alice.type(re.sub(r"--owner \w+", "", init), code=2).stderr
-    assert "--rpc-url URL" in alice.type(init.replace('--rpc-url "$RPC_URL"', ""), code=2).stderr
     assert "--nodes must be" in alice.type(init + " --nodes 3", code=2).stderr
 
     mallory.send(mallory.allow(taken, b"exports the keys"))

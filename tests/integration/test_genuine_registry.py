@@ -105,7 +105,7 @@ class User:
 
     def bind(self, code: int, *words: str) -> str:
         return self.run(code, "app", "init", "--new", "--cluster", "given.cluster", "--app-id", 2,
-                        "--signer", SIGNER, *words).stderr
+                        "--rpc-url", self.rpc_url, "--signer", SIGNER, *words).stderr
 
     def is_refused(self, contracts: dict[str, object], text: str) -> bool:
         """No option makes these contracts acceptable."""
@@ -114,7 +114,7 @@ class User:
         assert self.doctor("--new-cluster", "--administrator", "allow") == ("false", True)
         assert text in self.bind(4, "--origin", "kms.origin")
         return text in self.run(4, "app", "init", "--new", "--cluster", "given.cluster", "--app-id", 2,
-                                "--administrator", "allow").stderr
+                                "--rpc-url", self.rpc_url, "--administrator", "allow").stderr
 
 
 @pytest.fixture

@@ -97,6 +97,9 @@ class World(Cluster):
         return call(self, node["number"], "NodeService/GetStatus")
 
     def run(self, *words: object, **environment: str) -> Done:
+        if words[0] == "app" and "--cluster" in words:  # The owner chooses that server, even if it lies.
+            text = (self.home / str(words[words.index("--cluster") + 1])).read_text()
+            environment["NOVAKMS_RPC_URL"], = re.findall(r"(?m)^rpc_url='?([^'\n]*)", text)
         done = subprocess.run(
             [harness.program("novakmsctl"), *map(str, words)], cwd=self.home, text=True, check=False,
             env=harness.plain_environment({"HOME": str(self.home), **environment}), capture_output=True)

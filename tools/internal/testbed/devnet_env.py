@@ -90,7 +90,8 @@ def enter_developer(net: Devnet, folder: pathlib.Path | None = None) -> str:
     if not (home / "owner.key").exists():
         (home / "owner.key").touch(0o600)
         (home / "owner.key").write_text(DEVELOPER_KEY[2:] + "\n")
-    return shell_code(net, home, {}, {**developer_values(net), "SEND": sender(net, DEVELOPER_KEY)})
+    return shell_code(net, home, {}, {**developer_values(net), "SEND": sender(net, DEVELOPER_KEY),
+                                      "NOVAKMS_RPC_URL": net.state["rpc_url"]})
 
 
 def show(net: Devnet, custodian: int | None) -> None:

@@ -56,7 +56,7 @@ def create_app(people: People) -> None:
     """The developer creates the first app and pins the application file; the operator serves the app."""
     people.develop('novakmsctl app create --owner "$OWNER" --send-with "$SEND"')
     people.ctl('app serve 2 --send-with "$SEND"')
-    people.develop('novakmsctl app pin --app-id "$APP_ID" --owner "$OWNER" --rpc-url "$RPC_URL" '
+    people.develop('novakmsctl app pin --app-id "$APP_ID" --owner "$OWNER" '
                    '--measurement "$MEASUREMENT" --origin kms.origin --role "$ROLE_ARN"')
 
 

@@ -295,7 +295,6 @@ static void tell_older(const struct ctl_target *t, const struct wish *w) {
         printf("Later, once the new image serves and you will not roll back, remove the other "
                "images' grants:\n");
         ctl_target_put_command(t, "revoke%s", numbers);
-        printf("%s", t->o.cluster.names_rpc_url ? " --rpc-url \"$RPC_URL\"" : "");
         ctl_target_end_command(t);
     }
 }

@@ -227,6 +227,10 @@ static void print_summary(const struct ctl_options *o, const struct check *c) {
     }
     printf("cluster  %s\n", c->signers.is_on_chain ? "matches the file and the chain"
                                                    : "for development; no chain was read");
+    if (o->cluster.names_rpc_url) {
+        printf("chain    as the cluster file's RPC server reports it; name your own with "
+               "--rpc-url\n");
+    }
     printf("signer   reported by %zu node%s%s; %s\n", c->signers.node_count,
            c->signers.node_count == 1 ? "" : "s",
            ctl_trust_is_chosen(o->trust) ? " with an accepted measurement" : " in the registry",

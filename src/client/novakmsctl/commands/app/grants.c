@@ -77,8 +77,7 @@ static void print_application(const struct ctl_target *t) {
     printf("block        %" PRIu64 " of %s, according to ", r->block,
            clock_text(r->block_unix_s, date));
     ctl_print_text(stdout, r->server);
-    printf("%s\n", t->o.cluster.names_rpc_url ? ", which the cluster file names" : "");
-    printf("owner        %s\n", wallet_format(&r->owner, address));
+    printf("\nowner        %s\n", wallet_format(&r->owner, address));
     if (!wallet_is_zero(&r->pending_owner)) {
         printf("offered to   %s, which can accept at any time\n",
                wallet_format(&r->pending_owner, address));
@@ -269,7 +268,6 @@ enum ctl_exit ctl_app_revoke(const struct ctl_options *o) {
     struct removal removal = { 0 };
     char delay[CTL_DURATION_TEXT_BYTES];
     CTL_TRY(ctl_target_open(o, &t));
-    CTL_TRY(ctl_require_own_rpc(o));
     for (unsigned i = 0; i < o->operand_count; i++) {
         CTL_TRY(add_removal(&t, o->operands[i], &removal));
     }

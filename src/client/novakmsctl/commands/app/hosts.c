@@ -141,7 +141,6 @@ enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, bool *is_unserved) {
                      o->command->name);
         return CTL_USAGE;
     }
-    CTL_TRY(ctl_require_own_rpc(o));
     if (!wallet_equal(&t.record.owner, &o->app.owner)) {
         return refuse_owner(&t);
     }

@@ -32,8 +32,7 @@ static void tell_binding(const struct ctl_target *t) {
            "that of the nodes' code, from a source that you trust.\n");
     ctl_target_put_command(t, "%s --app-id %" PRIu64 " --owner %s", command, t->o.app_id,
                            wallet_format(&t->o.app.owner, owner));
-    printf("%s --origin kms.origin --measurement \"$MEASUREMENT\" --role \"$ROLE_ARN\"\n",
-           t->o.cluster.names_rpc_url ? " --rpc-url \"$RPC_URL\"" : "");
+    printf(" --origin kms.origin --measurement \"$MEASUREMENT\" --role \"$ROLE_ARN\"\n");
 }
 
 enum ctl_exit ctl_app_create(const struct ctl_options *o) {
@@ -203,7 +202,6 @@ static enum ctl_exit read_account(const char *operand, struct wallet *out) {
 
 /* Until the acceptance, the former owner can add grants. So app pin and app allow check the history again. */
 static enum ctl_exit accept_app(struct ctl_target *t, struct wallet *account) {
-    CTL_TRY(ctl_require_own_rpc(&t->o));
     CTL_TRY(ctl_target_require_own_grants(t, account, 0));
     ctl_target_prepare(t, "acceptApp(uint256)",
                        "Accept application %" PRIu64 ", with its grants and its delay.",
@@ -215,9 +213,7 @@ static enum ctl_exit accept_app(struct ctl_target *t, struct wallet *account) {
 
 static enum ctl_exit offer_app(struct ctl_target *t, struct wallet *account) {
     char text[WALLET_TEXT_BYTES];
-    if (wallet_equal(&t->record.pending_owner, account)) {
-        CTL_TRY(ctl_require_own_rpc(&t->o)); /* Only the server says that nothing is due. */
-    } else {
+    if (!wallet_equal(&t->record.pending_owner, account)) {
         const bool withdraws = wallet_is_zero(account);
         ctl_target_prepare(t, "transferApp(uint256,address)", "%s application %" PRIu64 " to %s.",
                            withdraws ? "Withdraw the offer of" : "Offer", t->o.app_id,
@@ -252,7 +248,6 @@ enum ctl_exit ctl_app_transfer(const struct ctl_options *o) {
     } else if (!wallet_is_zero(&account)) {
         printf("Next: the new owner accepts, with the same command. Until then nothing changes.\n");
         ctl_target_put_command(&t, "transfer %s", wallet_format(&account, text));
-        printf("%s", o->cluster.names_rpc_url ? " --rpc-url \"$RPC_URL\"" : "");
         ctl_target_end_command(&t);
     }
     return CTL_DONE;

@@ -6,6 +6,7 @@
 #include "novakmsctl/commands/app/document.h"
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/common/shared_options.h"
+#include "registry/deployment.h"
 
 static bool parse_current(const char *text, void *field) {
     return ctl_append_text(text, field, CTL_APP_CURRENT_COUNT_MAX);
@@ -62,16 +63,34 @@ static const struct cli_option options[] = {
       "--ledger --rpc-url URL', and wait for it." },
 };
 
+/* On AppRegistry an application's owner does not trust the operator, who writes the cluster file. Its RPC server could
+ * hide a grant, a former owner or a rotation, feign a delay or a removal, or report another application's id as the
+ * owner's. So every command that reads the chain has this check, except for the operator's own. A file that disguises
+ * the addresses passes here, but is then not recognized as AppRegistry (trust/recognize.h). */
+static const char *check_server(const struct ctl_options *o) {
+    const struct ctl_cluster_file *file = o->cluster.file;
+    return o->cluster.names_rpc_url &&
+                   deployment_is_paired(&file->app_registry, &file->kms_registry)
+               ? "the cluster file's RPC server is the operator's choice, and could lie about "
+                 "your application. Name a provider that you trust, with --rpc-url URL or "
+                 "NOVAKMS_RPC_URL."
+               : NULL;
+}
+
 static const char *check_hosts(const struct ctl_options *o) {
     return o->app.is_any_host && o->app.roles[0] != NULL
                ? "--role and --any-host exclude each other."
+               : check_server(o);
+}
+
+static const char *check_sender(const struct ctl_options *o) {
+    return o->app.send_with != NULL && o->safe_file != NULL
+               ? "--send-with and --safe-file exclude each other."
                : NULL;
 }
 
 static const char *check_sending(const struct ctl_options *o) {
-    return o->app.send_with != NULL && o->safe_file != NULL
-               ? "--send-with and --safe-file exclude each other."
-               : check_hosts(o);
+    return check_sender(o) != NULL ? check_sender(o) : check_hosts(o);
 }
 
 static const char *check_create(const struct ctl_options *o) {
@@ -152,7 +171,9 @@ static const char *check_sync(const struct ctl_options *o) {
 #define TARGET_USES \
     { .name = "app" }, \
     { .name = "app-id", .help = "The application's id, in place of an application file." }
-#define CHAIN_USE { .name = "rpc-url", .help = "Read the chain through this RPC server, or list of them." }
+#define CHAIN_USE \
+    { .name = "rpc-url", .help = "An RPC server that you trust, or a list of them. Only the " \
+                                 "operator's commands default to the cluster file's." }
 #define SENDING_USES { .name = "send-with" }, { .name = "safe-file" }, CHAIN_USE
 /* clang-format on */
 
@@ -294,6 +315,7 @@ static const struct ctl_command commands[] = {
         .example = "app check --rpc-url \"$RPC_URL\"",
         .options = check_options,
         .option_sets = CTL_CALLER_OPTIONS,
+        .check = check_server,
         .run = ctl_app_check,
     },
     {
@@ -301,7 +323,7 @@ static const struct ctl_command commands[] = {
         .operands = "--owner 0x...",
         .roles = CTL_ROLE_OWNER,
         .help = "Print the transaction that creates an application on AppRegistry.",
-        .example = "app create --cluster kms.cluster --owner \"$OWNER\"",
+        .example = "app create --cluster kms.cluster --rpc-url \"$RPC_URL\" --owner \"$OWNER\"",
         .options = create_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_create,
@@ -316,7 +338,7 @@ static const struct ctl_command commands[] = {
         .help = "Print the transaction that gives an enclave image the application's keys.",
         .details = "IMAGE is the image file, or the saved output of nitro-cli build-enclave or "
                    "describe-eif (- is standard input).",
-        .example = "app allow app.eif --cluster kms.cluster",
+        .example = "app allow app.eif --rpc-url \"$RPC_URL\"",
         .options = allow_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_sending,
@@ -328,7 +350,7 @@ static const struct ctl_command commands[] = {
         .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER | CTL_ROLE_OPERATOR,
         .help = "Show the owner, and which code has, had or will have access.",
         .details = "It reads only the chain, so anybody can run it.",
-        .example = "app grants --cluster kms.cluster --app-id 2",
+        .example = "app grants --cluster kms.cluster --rpc-url \"$RPC_URL\" --app-id 2",
         .options = grants_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_hosts,
@@ -356,7 +378,7 @@ static const struct ctl_command commands[] = {
         .roles = CTL_ROLE_OWNER,
         .help = "Print the transaction that sets how long new grants wait.",
         .details = "A shorter delay applies only after the present one has passed.",
-        .example = "app delay 2d --cluster kms.cluster",
+        .example = "app delay 2d --rpc-url \"$RPC_URL\"",
         .options = delay_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_sending,
@@ -371,7 +393,7 @@ static const struct ctl_command commands[] = {
         .help = "Print the next transaction that moves the application to another owner.",
         .details = "The first run prints the owner's offer, and the second the new owner's "
                    "acceptance. none withdraws an offer.",
-        .example = "app transfer \"$SAFE\" --cluster kms.cluster",
+        .example = "app transfer \"$SAFE\" --rpc-url \"$RPC_URL\"",
         .options = transfer_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_sending,
@@ -387,7 +409,7 @@ static const struct ctl_command commands[] = {
         .example = "app serve 2 --cluster kms.cluster",
         .options = serve_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
-        .check = check_sending,
+        .check = check_sender,
         .run = ctl_app_serve,
     },
     {
@@ -400,7 +422,7 @@ static const struct ctl_command commands[] = {
         .example = "app suspend 2 --cluster kms.cluster",
         .options = serve_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
-        .check = check_sending,
+        .check = check_sender,
         .run = ctl_app_suspend,
     },
 };

@@ -98,17 +98,6 @@ void ctl_target_close(struct ctl_target *target) {
 
 /* ---- Former owners ---- */
 
-enum ctl_exit ctl_require_own_rpc(const struct ctl_options *o) {
-    if (!o->cluster.names_rpc_url) {
-        return CTL_DONE;
-    }
-    ctl_complain("%s must see the application's true owner and grants, and the cluster file's RPC "
-                 "server is the operator's choice. Add --rpc-url URL, of a provider that you "
-                 "trust.",
-                 o->command->name);
-    return CTL_USAGE;
-}
-
 static bool is_trusted(const struct ctl_options *o, const struct wallet *account) {
     for (size_t i = 0; i < o->app.trusted.count; i++) {
         if (wallet_equal(&o->app.trusted.at[i], account)) {

@@ -29,8 +29,6 @@ enum ctl_exit ctl_target_open_id(const struct ctl_options *o, uint64_t app_id,
                                  struct ctl_target *out);
 void ctl_target_close(struct ctl_target *target);
 
-/* Fails if the RPC server is only the cluster file's. Its author could hide grants with it, or feign a removal. */
-enum ctl_exit ctl_require_own_rpc(const struct ctl_options *o);
 /* Fails if a grant from index `first` on has given, or will give, access, and was added neither by `owner` nor by an
  * account of --trust-owner. Such code has the keys for ever. */
 enum ctl_exit ctl_target_require_own_grants(const struct ctl_target *target,
