@@ -34,6 +34,10 @@ static void use_result(const json_t *result) {
     free(bytes);
     rc = jsonrpc_data_fixed(result, fixed, sizeof(fixed));
     ASSERT(rc.err == E_OK || rc.err == E_MALFORMED);
+    struct head head;
+    struct status why = { 0 };
+    rc = jsonrpc_block(result, &head, &number, &why);
+    ASSERT((rc.err == E_OK) == (why.text[0] == '\0'));
 }
 
 /* The data is an answer to one or two calls, by its first byte: each call gets exactly one result

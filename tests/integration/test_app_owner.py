@@ -49,6 +49,26 @@ def build_output(code: bytes, **more: object) -> str:
             "Enclave Image successfully created.\n" + json.dumps(body, indent=2) + "\n")
 
 
+def signed_description(code: bytes) -> str:
+    """Returns what describe-eif prints for a signed image. Its metadata claims the PCRs of other code."""
+    own, other = (json.loads(build_output(part).split("\n", 3)[3]) for part in (code, b"other"))
+    own["Measurements"]["PCR8"] = extend(b"certificate")
+    certificate = {"IssuerName": {"commonName": "caf\u00e9"}, "Algorithm": "ecdsa-with-SHA384"}
+    docker = {"Config": {"Entrypoint": None, "ExposedPorts": {"8000/tcp": {}}}, "RepoDigests": [],
+              "Size": 5 << 30}
+    return json.dumps({"EifVersion": 4, **own, "IsSigned": True, "SigningCertificate": certificate,
+                       "CheckCRC": True, "SignatureCheck": True, "ImageName": "app",
+                       "Metadata": {"BuildTool": "nitro-cli", "DockerInfo": docker, **other}},
+                      indent=2, ensure_ascii=False) + "\n"
+
+
+def running_enclaves(code: bytes) -> str:
+    """Returns what describe-enclaves prints, which is a list."""
+    body = json.loads(build_output(code).split("\n", 3)[3])
+    return json.dumps([{"EnclaveName": "app", "EnclaveID": "i-1-enc2", "CPUIDs": [1, 3],
+                        "State": "RUNNING", "Flags": "NONE", **body}], indent=2) + "\n"
+
+
 def sections_of(code: bytes) -> list[tuple[int, bytes]]:
     """The metadata claims the PCRs of other code."""
     claim = build_output(b"other").encode()
@@ -293,11 +313,11 @@ def test_the_ways_to_save_an_images_pcrs(alice: Person) -> None:
     app, code = alice.create(), os.urandom(20_000)
     text = build_output(code)
     body = json.loads(text[text.index("{"):])
-    described = {"EifVersion": 4, **body, "IsSigned": False, "CheckCRC": True, "ImageName": "caf\u00e9",
-                 "Metadata": json.loads(build_output(b"other").split("\n", 3)[3])}
+    described = signed_description(code)
     for content in (text.encode(), b"\xef\xbb\xbf" + text.replace("\n", "\r\n").encode(),
                     text.replace("\n", "\r\n").encode("utf-16"), (text + text + "$ exit").encode(),
-                    json.dumps(described, indent=2, ensure_ascii=False).encode(),
+                    described.encode(), b"\xef\xbb\xbf" + described.replace("\n", "\r\n").encode(),
+                    f"{text}[ec2-user@host ~]$ nitro-cli describe-eif\n{described}".encode(),
                     json.dumps(body["Measurements"]).upper().encode(),
                     image_of(sections_of(code)), image_of(sections_of(code), flags=1)):
         (alice.home / "saved").write_bytes(content)
@@ -322,8 +342,9 @@ BAD_IMAGES = {
     "debug mode": [TEXT.replace(pcr, "0" * 96).encode() for pcr in pcrs_of(b"code")],
     "96 hex digits": [TEXT.replace("PCR2", "PCR8").encode(),
                       TEXT.replace(pcrs_of(b"code")[1], "ab").encode()],
-    "whatever a host runs": [build_output(b"code", EnclaveID="i-1-enc2").encode()],
-    "CRC": [build_output(b"code", CheckCRC=False).encode(), IMAGE[:-1] + b"!"],
+    "whatever a host runs": [running_enclaves(b"code").encode()],
+    "CRC": [build_output(b"code", CheckCRC=False).encode(), IMAGE[:-1] + b"!",
+            build_output(b"code", SignatureCheck=False).encode()],
     "truncated": [IMAGE[:4], IMAGE[:-1]],
     "other bytes follow": [IMAGE + b"\0"],
     "gap or an overlap": [image_of(SECTIONS, gap=1)],

@@ -130,7 +130,7 @@ static enum ctl_exit run_session(struct session *s) {
     return report(try_session(s, &why), &why);
 }
 
-/* ---- Decoding static values ---- */
+/* ---- Decoding ---- */
 
 static RC read_word(struct reader *r, size_t value_bytes, struct span *out) {
     struct span padding = SPAN_EMPTY;
@@ -188,31 +188,47 @@ static RC read_grant(struct reader *r, uint64_t now_unix_s, struct ctl_grant *ou
     return OK;
 }
 
-/* ---- The record ---- */
-
-static RC read_app(struct session *s, uint64_t id, struct abi_app *out, struct status *why) {
-    const struct ctl_argument argument = number(id);
-    TRY(view(s, "getApp(uint256)", &argument, 1, why));
-    return abi_decode_app(s->result, out, why);
+RC ctl_record_decode_policy(struct span result, struct ctl_record *out, struct status *why) {
+    return read_policy(&(struct reader){ result.ptr, result.len }, out).err == E_OK
+               ? OK
+               : FAIL(why, MALFORMED, "getAppPolicy returns no valid result");
 }
 
-/* Appends `count` grants, for which the record has room. */
-static RC read_page(struct session *s, size_t count, struct ctl_record *out, struct status *why) {
-    const struct ctl_argument args[] = { number(s->o->app_id), number(out->grant_count),
-                                         number(count) };
+RC ctl_record_decode_grants(struct span result, uint64_t app_id, size_t count,
+                            struct ctl_record *out, struct status *why) {
     struct span items = SPAN_EMPTY;
-    TRY(view(s, "getGrantHistory(uint256,uint256,uint256)", args, 3, why));
-    TRY(abi_decode_list(s->result, GRANT_BYTES, count, &items, why));
+    ASSERT(count > 0 && count <= PAGE_COUNT);
+    TRY(abi_decode_list(result, GRANT_BYTES, count, &items, why));
+    struct ctl_grant *grants = realloc(out->grants, (out->grant_count + count) * sizeof(*grants));
+    ENSURE(grants != NULL, NOMEM);
+    out->grants = grants;
     struct reader r = { items.ptr, items.len };
     for (size_t i = 0; i < count; i++) {
         struct ctl_grant *grant = &out->grants[out->grant_count++];
-        *grant = (struct ctl_grant){ .terms.app_id = s->o->app_id };
+        *grant = (struct ctl_grant){ .terms.app_id = app_id };
         if (read_grant(&r, out->block_unix_s, grant).err != E_OK ||
             grant->number != out->grant_count) {
             return FAIL(why, MALFORMED, "grant %zu is missing or invalid", out->grant_count);
         }
     }
     return OK;
+}
+
+bool ctl_record_decode_node(struct span result, struct url_parts *out) {
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
+    struct auth_instance node;
+    struct status why;
+    return abi_decode_instance(result, &node, &why).err == E_OK &&
+           url_parse(node.url, out).err == E_OK && out->host[0] != '-' &&
+           out->host[strspn(out->host, plain)] == '\0';
+}
+
+/* ---- The record ---- */
+
+static RC read_app(struct session *s, uint64_t id, struct abi_app *out, struct status *why) {
+    const struct ctl_argument argument = number(id);
+    TRY(view(s, "getApp(uint256)", &argument, 1, why));
+    return abi_decode_app(s->result, out, why);
 }
 
 static RC read_history(struct session *s, uint64_t total, struct ctl_record *out,
@@ -223,11 +239,10 @@ static RC read_history(struct session *s, uint64_t total, struct ctl_record *out
     while (out->grant_count < total) {
         const size_t left = (size_t)total - out->grant_count;
         const size_t count = left < PAGE_COUNT ? left : PAGE_COUNT;
-        struct ctl_grant *grants =
-            realloc(out->grants, (out->grant_count + count) * sizeof(*grants));
-        ENSURE(grants != NULL, NOMEM);
-        out->grants = grants;
-        TRY(read_page(s, count, out, why));
+        const struct ctl_argument args[] = { number(s->o->app_id), number(out->grant_count),
+                                             number(count) };
+        TRY(view(s, "getGrantHistory(uint256,uint256,uint256)", args, 3, why));
+        TRY(ctl_record_decode_grants(s->result, s->o->app_id, count, out, why));
     }
     return OK;
 }
@@ -252,9 +267,7 @@ static RC read_record(struct session *s, struct status *why) {
     out->is_served = app.status == AUTH_APP_ACTIVE;
     const struct ctl_argument id = number(s->o->app_id);
     TRY(view(s, "getAppPolicy(uint256)", &id, 1, why));
-    if (read_policy(&(struct reader){ s->result.ptr, s->result.len }, out).err != E_OK) {
-        return FAIL(why, MALFORMED, "getAppPolicy returns no valid result");
-    }
+    TRY(ctl_record_decode_policy(s->result, out, why));
     return read_history(s, app.latest_version_id, out, why);
 }
 
@@ -318,7 +331,6 @@ enum ctl_exit ctl_record_simulate(const struct ctl_options *o, const struct ctl_
 }
 
 static RC read_nodes(struct session *s, struct status *why) {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
     struct ctl_node_urls *out = s->ctx;
     struct wallet wallets[NODE_COUNT_MAX];
     size_t count = 0;
@@ -327,14 +339,9 @@ static RC read_nodes(struct session *s, struct status *why) {
     TRY(view(s, "getActiveInstances(uint256)", &argument, 1, why));
     TRY(abi_decode_wallets(s->result, wallets, NODE_COUNT_MAX, &count, why));
     for (size_t i = 0; i < count && out->count < sizeof(out->at) / sizeof(out->at[0]); i++) {
-        struct auth_instance node;
-        struct url_parts *url = &out->at[out->count];
         argument.word = abi_word_of_wallet(&wallets[i]);
         TRY(view(s, "getInstanceByWallet(address)", &argument, 1, why));
-        const bool is_usable = abi_decode_instance(s->result, &node, why).err == E_OK &&
-                               url_parse(node.url, url).err == E_OK && url->host[0] != '-' &&
-                               url->host[strspn(url->host, plain)] == '\0';
-        out->count += is_usable ? 1 : 0;
+        out->count += ctl_record_decode_node(s->result, &out->at[out->count]) ? 1 : 0;
     }
     return OK;
 }

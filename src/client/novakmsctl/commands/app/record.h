@@ -78,3 +78,14 @@ struct ctl_node_urls {
     size_t count;
 };
 enum ctl_exit ctl_record_nodes(const struct ctl_options *o, struct ctl_node_urls *out);
+
+/* ---- The decoders of the server's results. They neither block nor print. ---- */
+
+/* Reads getAppPolicy's result into the record. MALFORMED. */
+RC ctl_record_decode_policy(struct span result, struct ctl_record *out, struct status *why);
+/* Appends the next `count` grants, from 1 to 64, from getGrantHistory's result. Their states are those at the record's
+ * block. After an error, only close the record. Errors of abi_decode_list; MALFORMED, NOMEM. */
+RC ctl_record_decode_grants(struct span result, uint64_t app_id, size_t count,
+                            struct ctl_record *out, struct status *why);
+/* Returns true if getInstanceByWallet's result has a URL that fits struct ctl_node_urls. */
+bool ctl_record_decode_node(struct span result, struct url_parts *out);
