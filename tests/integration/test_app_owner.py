@@ -399,7 +399,10 @@ def test_bad_input_prints_no_transaction(alice: Person) -> None:
 def test_a_sender_that_changes_nothing_is_no_success(alice: Person, bob: Person) -> None:
     app = alice.create()
     done = alice.app("delay", "1d", "--app-id", app, *bob.sender, code=1)
-    assert "failed with exit status" in done.stderr
+    assert "failed with exit status" in done.stderr and f"owner, {alice.address}, can" in done.stderr
+    done = alice.app("serve", app, *alice.sender, code=1)
+    assert f"operator, {alice.net.safe.address}, can send" in done.stderr and "ask them" in done.stderr
+    assert "ask the operator" in alice.app("serve", app).stdout
     done = alice.app("create", "--owner", alice.address, *bob.sender, "--timeout", "5s", code=None)
     assert done.returncode in (5, 7) and "id is" not in done.stdout  # 5: a read took over 5 s.
 

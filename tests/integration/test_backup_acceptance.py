@@ -153,7 +153,7 @@ def test_a_selective_restore_needs_a_threshold(site: Site) -> None:
     assert site.cluster.value(1, b"kept") == b"new"
     accepted = json.loads(site.accept(1, 2, site.old, "--json").stdout)
     assert accepted["backup_hash"] == site.old and accepted["approved_until"]
-    site.restore(1, "old", *selection)
+    assert "custodians" not in site.restore(1, "old", *selection).stderr
     assert site.cluster.value(1, b"kept") == b"old"
     eventually("the acceptances are audited", lambda: site.run(1, "audit", *site.owner).stdout.count(
         "backup.accepted") == 5, every_s=0.3)

@@ -99,6 +99,9 @@ static enum ctl_exit set_served(const struct ctl_options *o, bool is_served) {
     if (t.tx.function == NULL) {
         printf("Application %" PRIu64 " is %s, so no transaction is due.\n", id,
                is_served ? "served" : "not served");
+    } else if (is_served && !t.is_sent) {
+        printf("Only the operator's account can send it. If that is not yours, ask the operator to "
+               "run this command.\n");
     } else if (!is_served) {
         printf("Its keys, data and grants stay. To serve it again:\n");
         ctl_target_put_command(&t, "serve %" PRIu64, id);

@@ -179,6 +179,11 @@ static enum ctl_exit run_sender(const struct ctl_target *t) {
     } else {
         code = ctl_program_run("send-with", json_string_value(program),
                                json_string_value(json_object_get(tx, "data")), &receipt);
+        if (code == CTL_OTHER) {
+            ctl_warn("Only %s, %s, can send this transaction. If that is not your account, ask "
+                     "them to run this command.",
+                     t->tx.sender, wallet_format(&t->tx.from, to));
+        }
     }
     free(receipt.ptr);
     return code;

@@ -3,6 +3,7 @@
 #include "novakmsctl/commands/backup/backup_call.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -12,7 +13,6 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
 
-#define PROGRESS_MS 200u
 #define REST_FACTOR 2u
 
 /* ---- Calls ---- */
@@ -102,13 +102,11 @@ const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
 }
 
 void ctl_progress(const char *what, uint64_t done, uint64_t total) {
-    static uint64_t shown_ms;
-    uint64_t now_ms = clock_mono_ms();
-    if (isatty(STDERR_FILENO) == 0 || (done < total && now_ms - shown_ms < PROGRESS_MS)) {
-        return;
+    static unsigned shown = UINT_MAX;
+    const unsigned percent = done >= total ? 100 : (unsigned)((double)done * 100 / (double)total);
+    if (percent != shown && isatty(STDERR_FILENO) != 0) {
+        /* The cursor returns to the start, so that a message replaces the line. */
+        (void)fprintf(stderr, "%s: %u %% %s", what, percent, done < total ? "\r" : "\n");
     }
-    shown_ms = now_ms;
-    unsigned percent = total == 0 ? 100 : (unsigned)((double)done * 100 / (double)total);
-    (void)fprintf(stderr, "\r%s: %u %%%s", what, percent > 100 ? 100 : percent,
-                  done < total ? "" : "\n");
+    shown = done < total ? percent : UINT_MAX;
 }

@@ -33,5 +33,5 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count);
 #define CTL_SUMMARY_BYTES 160
 const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]);
-/* Shows progress on a terminal, rate-limited. The last call must have done == total. */
+/* Shows progress on a terminal, whenever the percentage changes. The last call must have done == total. */
 void ctl_progress(const char *what, uint64_t done, uint64_t total);

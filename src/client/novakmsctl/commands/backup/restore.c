@@ -230,6 +230,11 @@ static enum ctl_exit report(const struct restoring *r, const struct novakms_resu
                  "chunks of this one.",
                  has_several(r->o) ? " from this file" : "");
     }
+    if (strstr(result->text, "not made by KMSRegistry's owner") != NULL) {
+        ctl_warn("An application's owner cannot sign a restore: ask the cluster's operator to run "
+                 "this command. If KMSRegistry's owner did sign, use the same file, keys and "
+                 "options as for the signature.");
+    }
     return code;
 }
 
@@ -246,15 +251,6 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
             "warning: this backup is from before the last rotation. Whoever has that older secret "
             "could have forged it, including its date: use only a file from storage that you "
             "trust.");
-    }
-    if (r->acceptance_threshold != 0) {
-        ctl_warn(
-            "Approval is on, and this backup's generation is retired or not known to be the "
-            "newest. "
-            "The node restores it only after %" PRIu32
-            " custodians have each run `novakmsctl approve "
-            "--backup HASH --identity KEY --text SHARE_TEXT`, with HASH from their own records.",
-            r->acceptance_threshold);
     }
     if (r->header->is_unproven) {
         ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");
@@ -356,6 +352,18 @@ static bool fill_random(uint8_t *bytes, size_t len) {
         ctl_complain("the system returned no random bytes.");
     }
     return ok;
+}
+
+/* For a run that only prepares the restore. The node does not say whether custodians have accepted the file already; a
+ * restore that lacks them is refused with their count. */
+static enum ctl_exit tell_acceptance(struct restoring *r) {
+    if (r->acceptance_threshold != 0) {
+        ctl_warn("%s is of a generation that is or may be retired. The node restores it only after "
+                 "%" PRIu32 " custodians have each run `novakmsctl approve --backup HASH "
+                 "--identity KEY --text SHARE_TEXT`, with HASH from their own records.",
+                 r->path, r->acceptance_threshold);
+    }
+    return CTL_DONE;
 }
 
 static enum ctl_exit confirm(const struct ctl_options *o) {
@@ -677,6 +685,7 @@ enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
     CTL_TRY(prepare(&files, o, client));
     enum ctl_exit code = CTL_DONE;
     if (!sign(&files, o, &code)) {
+        CTL_TRY(for_each(&files, tell_acceptance));
         return code;
     }
     CTL_TRY(for_each(&files, show_on_old_node));
