@@ -84,8 +84,10 @@ RC method_find_owner(struct method_call *m, uint64_t app_id, struct registry_sig
     }
     if (app.is_revoked) {
         return FAIL(&m->why, DENIED,
-                    "app_id: app %" PRIu64 " is revoked or, on AppRegistry, not served; there the "
-                    "operator runs `novakmsctl app serve %" PRIu64 "`",
+                    "app_id: app %" PRIu64 " is revoked or, on AppRegistry, not served, so even "
+                    "its owner cannot read its audit log, which nodes keep, or manage its keys "
+                    "and secrets; on AppRegistry the operator runs `novakmsctl app serve %" PRIu64
+                    "`",
                     app_id, app_id);
     }
     *out = app.owner;

@@ -303,8 +303,13 @@ static RC date_loss(const struct restore_job *job, uint64_t now_unix_ms) {
                : OK;
 }
 
-/* A selective restore can rewind an application's data, so that application's own log has the event too. */
-static void log_event(const struct restore_job *job, enum audit_kind kind, const char *detail) {
+/* A selective restore can rewind an application's data to the backup's date, so that application's own log has the
+ * event too. */
+static void log_event(const struct restore_job *job, enum audit_kind kind, const char *facts) {
+    char date[CLOCK_TEXT_BYTES] = "";
+    char detail[AUDIT_DETAIL_BYTES];
+    (void)clock_text(job->taken_unix_ms / 1000, date);
+    (void)snprintf(detail, sizeof(detail), "%s taken=%.10sT%s", facts, date, date + 11);
     struct audit_event event = { .kind = kind, .detail = span_str(detail) };
     audit_add(job->cfg->shared->audit, &event);
     if (!is_full(&job->claim)) {
@@ -333,7 +338,7 @@ static RC finish(struct restore_job *job, const struct backup_step *step, struct
         " missing_chunks=%" PRIu64,
         tally->restored_count, tally->expired_count, tally->newer_count, tally->renamed_count,
         tally->missing_chunk_count);
-    char detail[AUDIT_DETAIL_BYTES];
+    char detail[32];
     (void)snprintf(detail, sizeof(detail), "records=%" PRIu64, tally->restored_count);
     log_event(job, AUDIT_RESTORE_FINISHED, detail);
     job->tally = *tally;
@@ -347,7 +352,7 @@ static void log_start(const struct restore_job *job) {
     const struct backup_terms *terms = &job->claim.terms;
     char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
     char app[24] = "all";
-    char detail[AUDIT_DETAIL_BYTES];
+    char detail[128];
     hex_encode((struct span){ terms->id, sizeof(terms->id) }, id);
     if (!is_full(&job->claim)) {
         (void)snprintf(app, sizeof(app), "%" PRIu64, terms->app_id);
