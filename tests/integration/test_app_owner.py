@@ -50,7 +50,7 @@ def build_output(code: bytes, **more: object) -> str:
 
 
 def signed_description(code: bytes) -> str:
-    """Returns what describe-eif prints for a signed image. Its metadata claims the PCRs of other code."""
+    """Returns what describe-eif prints for a signed image. Its metadata claims other PCRs."""
     own, other = (json.loads(build_output(part).split("\n", 3)[3]) for part in (code, b"other"))
     own["Measurements"]["PCR8"] = extend(b"certificate")
     certificate = {"IssuerName": {"commonName": "caf\u00e9"}, "Algorithm": "ecdsa-with-SHA384"}
@@ -215,10 +215,10 @@ def test_only_the_operator_uses_the_cluster_files_server(alice: Person) -> None:
     app = alice.create()
     alice.send(alice.allow(app, b"vulnerable"))
     del alice.env["NOVAKMS_RPC_URL"]
-    named = "--app-id", app
+    named = "--app-id", str(app)
     for words in (["create", "--owner", alice.address], ["init", "--new", *named], ["pin", *named],
                   ["check"], ["allow", "pcrs.json", "--role", ROLE, *named], ["grants", *named],
-                  ["revoke", 1, *named], ["delay", 0, *named], ["transfer", "none", *named]):
+                  ["revoke", "1", *named], ["delay", "0", *named], ["transfer", "none", *named]):
         refused = alice.app(*words, code=2)
         assert "--rpc-url URL or NOVAKMS_RPC_URL" in refused.stderr and refused.stdout == ""
     assert is_idle(alice.app("transfer", "none", *named, "--rpc-url", alice.url))
@@ -459,7 +459,7 @@ def developer(cluster: PlainDevnet, home: pathlib.Path) -> Person:
 
 def test_each_command_prints_the_next(cluster: PlainDevnet, tmp_path: pathlib.Path) -> None:
     alice, operator = developer(cluster, tmp_path / "alice"), Person(cluster, tmp_path / "op", ADMIN_KEY)
-    del alice.env["NOVAKMS_RPC_URL"], operator.env["NOVAKMS_RPC_URL"]  # Printed commands must not need it.
+    del alice.env["NOVAKMS_RPC_URL"], operator.env["NOVAKMS_RPC_URL"]  # Printed commands carry it.
     file, check = alice.home / "novakms.app", 'novakmsctl app check --measurement "$MEASUREMENT"'
     ctl("app", "init", "--new", cwd=alice.home)
     alice.app("key", "add", "users", "--type", "secp256k1", "--per-user")

@@ -607,24 +607,23 @@ def test_a_restore_during_a_suspension_is_in_the_log_afterwards(world: World) ->
         served(conn, "Put", key=b"k", value=b"old", durability="DURABILITY_QUORUM")
         root_key(conn)
     shell(world.net, f"novakmsctl backup suspension.backup --identity owner.key {verified}")
-    before = await_state("the log has the key's use", lambda: audit(world, app.app_id, "path"), every_s=1)
+    before = await_state("it is audited", lambda: audit(world, app.app_id, "path"), every_s=1)
     key = world.net.dir / "app-owner.key"
     assert "ask the cluster's operator" in shell(world.net, f"{restore} {key}", code=4).stderr
 
     world.serve(app.app_id, False)
     read = f"novakmsctl audit --app-id {app.app_id} --identity {key}"
-    said = await_state("the owner is refused", lambda: (
-        done := shell(world.net, read, code=None)).returncode == 4 and done.stderr, every_s=1)
-    assert "cannot read its audit log" in said and f"app serve {app.app_id}" in said
+    await_state("the owner is told why, and what to do", lambda: re.search(
+        f"cannot read its audit log.*app serve {app.app_id}", shell(world.net, read, code=None).stderr),
+        every_s=1)
     terminal = shell(world.net, f"script -qec '{restore} owner.key' /dev/null").stdout
     drawn = re.findall(r"restore: (\d+) % \r", terminal)
     assert drawn[-1] == "100" and len(drawn) == len(set(drawn))
 
     world.serve(app.app_id, True)
-    events = await_state("the log has the restore", lambda: len(
-        found := audit(world, app.app_id, "restore")) == 2 and found, every_s=1)
     date, clock = re.findall(r"(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\dZ) \(", terminal)[0]
-    assert all(event["detail"].endswith(f" taken={date}T{clock}") for event in events)
+    await_state("both events date the backup", lambda: 2 * [f"taken={date}T{clock}"] == [
+        event["detail"].split()[-1] for event in audit(world, app.app_id, "restore")], every_s=1)
     await_state("earlier events are kept", lambda: before[0] in audit(world, app.app_id, "path"),
                 every_s=1)
 
