@@ -129,6 +129,9 @@ static const char *verify(const struct ctl_options *o, const struct ctl_node *no
     if (ctl_node_status(node) == NULL || ctl_node_recovery(node) == NULL) {
         return ctl_node_status(node) == NULL ? node->status.text : node->recovery.text;
     }
+    if (ctl_node_status(node)->app_registry.len == 0) {
+        return "it does not name its registry: plain Nitro needs release 0.5.0 or later";
+    }
     if (!is_for_cluster(o, node)) {
         return "its image is built for another chain or other contracts";
     }
