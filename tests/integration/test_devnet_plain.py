@@ -107,3 +107,9 @@ def test_commands_that_make_no_sense_say_so(net: PlainDevnet, tmp_path: pathlib.
     assert "sample app" in devnet(net, "source", "1", "lie", code=1).stderr
     assert "--direct cannot be combined" in devnet(PlainDevnet(tmp_path), "up", "--plain", "--direct",
                                                    "--build", BUILD, code=1).stderr
+
+
+def test_a_developer_gets_the_origin_during_an_upgrade(tmp_path: pathlib.Path) -> None:
+    with plain_devnet(tmp_path, "--nodes", "1") as net:
+        devnet(net, "add-node", "--version", "2")
+        assert shell(net, "cat kms.origin", "--developer").stdout.strip()

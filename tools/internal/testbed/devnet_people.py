@@ -160,8 +160,18 @@ class People:
     # --- deployment
 
     def save_origin(self) -> None:
-        if not (self.home("operator") / "kms.origin").exists():
-            self.follow(f"doctor --new-cluster --measurement {self.measurement()}", "")
+        """Needs only the node that generated the master secret, so an upgrade may be in progress."""
+        file = self.home("operator") / "kms.origin"
+        if file.exists():
+            return
+        require(any(node["version"] == 1 for node in self.nodes),
+                "the first nodes stopped before the secret's origin was saved; start a new devnet")
+        command = f"doctor --new-cluster --measurement {self.measurement(1)}"
+
+        def is_saved() -> bool:
+            self.look(command)
+            return file.exists()
+        until(f"novakmsctl {command} saved no origin (see {self.log})", is_saved, WAIT_S, self.pause_s)
 
     def fetch_shares(self) -> None:
         self.save_origin()

@@ -51,7 +51,7 @@ class Checks(People):
         """doctor's transaction registers three enclaves, which form a cluster"""
         self.nodes = self.net.add_nodes(NODE_COUNT, version=1)
         self.register(f"doctor --new-cluster --measurement {self.measurement()}", self.nodes)
-        self.save_origin()
+        self.follow(f"doctor --new-cluster --measurement {self.measurement()}", "")
         self.signer = self.signer_of_all()
         print(f"            the statement signer is {self.signer}")
 
