@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The step that novakmsctl rotate takes when nodes disagree, lag, or send malformed responses. */
+#include "novakmsctl/commands/rotate/rotate_show.h"
 #include "novakmsctl/commands/rotate/rotate_state.h"
 #include "test.h"
 
@@ -143,11 +144,51 @@ static void test_a_fork_differs_from_a_node_that_lags(void **state) {
     (void)state;
     use(0, 1);
     use(1, 2);
+    fakes[1].generations[0].hash[0] = 2;
     assert_step(CTL_STEP_SWITCHING, 2);
     assert_true(found.is_forked);
-    hold(1, 1, 1)->is_used = true;
+    assert_null(ctl_rotation_detached(&nodes, 1));
+    /* The second node gets generation 1 as a detached one, which does not move the first. */
+    fakes[1].view.n_held = 0;
+    use(1, 1);
+    use(1, 2);
+    fakes[1].generations[1].hash[0] = 2;
+    assert_step(CTL_STEP_SWITCHING, 2);
+    assert_true(found.is_forked);
+    assert_ptr_equal(ctl_rotation_detached(&nodes, 1), fakes[1].held[0]);
+    fakes[1].generations[1].entry.parent_hash = fakes[1].generations[0].entry.hash;
     assert_step(CTL_STEP_SWITCHING, 2);
     assert_false(found.is_forked);
+    assert_null(ctl_rotation_detached(&nodes, 1));
+}
+
+/* Returns what `rotate --status` prints for the step. The next call overwrites it. */
+static const char *step_text(void) {
+    static char text[4096];
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    assert_non_null(out);
+    ctl_rotation_show_step(out, &nodes, &found);
+    assert_int_equal(fclose(out), 0);
+    return text;
+}
+
+static void test_a_fork_names_an_entry_that_left_the_chain_but_no_transaction(void **state) {
+    (void)state;
+    (void)snprintf(at[1].server, sizeof(at[1].server), "https://node");
+    use(0, 1);
+    fakes[0].generations[0].held.is_on_chain = true;
+    use(1, 2);
+    fakes[1].generations[0].hash[0] = 2;
+    fakes[1].view.detached_generation = 2;
+    fakes[1].view.entry_count = 1;
+    fakes[1].view.generations_contract = fakes[1].view.kms_registry;
+    assert_step(CTL_STEP_REAPPEND, 2);
+    assert_non_null(strstr(step_text(), "00  https://node  no longer on chain\n"));
+    assert_non_null(strstr(step_text(), "repeat this command with --server"));
+    assert_null(strstr(step_text(), "Append entry"));
+    at[0].rotation.message = NULL; /* As with --server. */
+    assert_step(CTL_STEP_REAPPEND, 2);
+    assert_non_null(strstr(step_text(), "Append entry 2"));
 }
 
 static void test_an_entry_is_missing_only_if_no_node_holds_it(void **state) {
@@ -207,6 +248,8 @@ int main(void) {
         cmocka_unit_test_setup(test_an_early_append_waits, reset),
         cmocka_unit_test_setup(test_the_switch_waits_for_serving_nodes_only, reset),
         cmocka_unit_test_setup(test_a_fork_differs_from_a_node_that_lags, reset),
+        cmocka_unit_test_setup(test_a_fork_names_an_entry_that_left_the_chain_but_no_transaction,
+                               reset),
         cmocka_unit_test_setup(test_an_entry_is_missing_only_if_no_node_holds_it, reset),
         cmocka_unit_test_setup(test_a_generation_that_left_the_chain, reset),
         cmocka_unit_test_setup(test_malformed_responses_count_as_none, reset),

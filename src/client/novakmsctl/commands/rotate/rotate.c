@@ -185,7 +185,8 @@ static bool is_reached(const struct run *run) {
 static bool refuse_dead_end(const struct run *run) {
     const struct ctl_rotation *state = &run->state;
     if (state->is_forked) {
-        ctl_complain("the cluster has forked, so the nodes will not switch; follow "
+        ctl_complain("the cluster has forked, so the nodes will not switch; see `novakmsctl rotate "
+                     "--status`, and follow "
                      "docs/operators/runbooks/generations.md.");
     } else if (state->step == CTL_STEP_MISSING) {
         ctl_complain(
@@ -250,8 +251,9 @@ static enum ctl_exit rotate(struct run *run) {
     const struct ctl_rotation *state = &run->state;
     enum ctl_exit code = CTL_DONE;
     run->goal = o->generation.is_given ? o->generation.number : state->generation;
-    if (is_reached(run)) {
-        return show_result(run);
+    /* A forked cluster looks idle if the nodes of the lower branch are out of service. */
+    if (is_reached(run) || state->is_forked) {
+        return watch(run); /* It ends at once, with the result or the refusal. */
     }
     if (run->goal != state->generation &&
         (state->step == CTL_STEP_IDLE || state->pending != NULL)) {
@@ -260,10 +262,6 @@ static enum ctl_exit rotate(struct run *run) {
         return CTL_OTHER;
     }
     if (state->step == CTL_STEP_IDLE) {
-        /* A forked cluster looks idle if the nodes of the lower branch are out of service. */
-        if (state->is_forked && refuse_dead_end(run)) {
-            return CTL_OTHER;
-        }
         if (!ctl_rotation_prepare(o, run->nodes, state, &code)) {
             return code;
         }

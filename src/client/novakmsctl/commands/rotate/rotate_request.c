@@ -211,6 +211,13 @@ static bool add_missing(const struct ctl_nodes *nodes, struct request *r, uint32
     }
     const struct generation_entry entry = ctl_entry_of(missing);
     const struct ctl_node *holder = ctl_rotation_holder(nodes, &entry);
+    if (holder != NULL && r->state->is_forked) {
+        ctl_complain("the cluster has forked, and %s has the secret of entry %" PRIu32
+                     ", which may be real or an attacker's; follow "
+                     "docs/operators/runbooks/generations.md.",
+                     holder->server, number);
+        return false;
+    }
     if (holder != NULL) {
         ctl_complain("entry %" PRIu32
                      " is real: %s has its secret. Keep that node running until the "

@@ -256,13 +256,39 @@ static void show_reappend(FILE *out, const struct ctl_rotation *state) {
     show_transaction(out, state);
 }
 
+/* Prints no transaction, because an entry that has left the chain may be an attacker's. */
+static void show_fork(FILE *out, const struct ctl_nodes *nodes) {
+    bool has_left = false;
+    (void)fprintf(out,
+                  "The cluster has forked: its nodes use different branches of generations.\n");
+    for (size_t i = 0; i < nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        for (size_t k = 0; view != NULL && k < view->n_held; k++) {
+            const Novakms__V1__HeldGeneration *held = view->held[k];
+            const bool is_off_chain = held->is_used && !held->is_on_chain;
+            char hash[WORD_TEXT_BYTES];
+            if (is_off_chain || held == ctl_newest_held(view)) {
+                (void)fprintf(out, "    generation %" PRIu32 "  %s  ", held->entry->generation,
+                              word_text(held->entry->hash.data, hash));
+                ctl_print_text(out, nodes->at[i].server);
+                (void)fprintf(out, "%s\n", is_off_chain ? "  no longer on chain" : "");
+            }
+            has_left = has_left || is_off_chain;
+        }
+    }
+    (void)fprintf(out, "Only your own record of rotations shows which branch is real.\n");
+    if (has_left) {
+        (void)fprintf(
+            out, "A real entry that is no longer on chain must be appended again first. For its\n"
+                 "transaction, repeat this command with --server and that node's URL.\n");
+    }
+    (void)fprintf(out, "Follow docs/operators/runbooks/generations.md.\n");
+}
+
 void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
                             const struct ctl_rotation *state) {
     if (state->is_forked) {
-        (void)fprintf(out,
-                      "The cluster has forked: its nodes use different branches of generations.\n"
-                      "Only your own record of rotations shows which branch is real.\n"
-                      "Follow docs/operators/runbooks/generations.md.\n");
+        show_fork(out, nodes);
         return;
     }
     switch (state->step) {
@@ -312,6 +338,19 @@ void ctl_rotation_show_nodes(FILE *out, const struct ctl_nodes *nodes) {
         } else {
             (void)fprintf(out, "  generation %" PRIu32 "%s\n", view->newest_generation,
                           view->is_complete ? "" : ", out of service until it has all generations");
+        }
+    }
+    for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
+        const Novakms__V1__HeldGeneration *held = ctl_rotation_detached(nodes, number);
+        char hash[WORD_TEXT_BYTES];
+        if (held != NULL) {
+            (void)fprintf(
+                out,
+                "\nGeneration %" PRIu32 " is detached. Its hash is %s.\n"
+                "The nodes serve its keys, but no later generation's shares bring it back in a\n"
+                "recovery. Custodians must keep its own shares; see "
+                "docs/operators/runbooks/generations.md.\n",
+                number, word_text(held->entry->hash.data, hash));
         }
     }
 }
@@ -395,6 +434,7 @@ enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
     json_t *list = json_array();
     json_t *missing = json_array();
     json_t *skipped = json_array();
+    json_t *detached = json_array();
     for (size_t i = 0; i < nodes->count; i++) {
         list = append(list, node_json(&nodes->at[i]));
     }
@@ -405,10 +445,16 @@ enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
     for (size_t i = 0; i < state->view->n_skipped; i++) {
         skipped = append(skipped, json_integer(state->view->skipped[i]));
     }
+    for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
+        if (ctl_rotation_detached(nodes, number) != NULL) {
+            detached = append(detached, json_integer(number));
+        }
+    }
     return ctl_json_print(json_pack(
-        "{s:s,s:I,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:b}", "state", names[state->step],
+        "{s:s,s:I,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "state", names[state->step],
         "newest_generation", (json_int_t)state->newest, "generation", (json_int_t)state->generation,
         "obstacle", state->obstacle == NULL ? json_null() : ctl_json_text(state->obstacle),
         "pending", pending_json(nodes, state), "transaction", transaction_json(state), "missing",
-        missing, "skipped", skipped, "nodes", list, "is_forked", state->is_forked));
+        missing, "skipped", skipped, "nodes", list, "is_forked", state->is_forked, "detached",
+        detached));
 }

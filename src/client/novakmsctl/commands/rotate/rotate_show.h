@@ -9,7 +9,7 @@
 /* Writes where the rotation stands, and who must do what next. */
 void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
                             const struct ctl_rotation *state);
-/* Writes each node's generation. */
+/* Writes each node's generation, and the detached generations. */
 void ctl_rotation_show_nodes(FILE *out, const struct ctl_nodes *nodes);
 /* Prints both as one JSON object, and returns the exit code. */
 enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,

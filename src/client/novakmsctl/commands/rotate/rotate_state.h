@@ -32,12 +32,18 @@ struct ctl_rotation {
     const Novakms__V1__PendingRotation *pending; /* NULL: none. */
     uint32_t fetched_by;                         /* As in PendingRotation, from all nodes. */
     const char *obstacle;                        /* NULL unless BLOCKED. */
-    /* Two nodes each use a generation that the other lacks. Waiting does not help, whatever `step` says. */
+    /* Two nodes' newest generations are on different branches. Waiting does not help, whatever `step` says. */
     bool is_forked;
 };
 
 /* Copies an entry from a result of ctl_node_rotation. */
 struct generation_entry ctl_entry_of(const Novakms__V1__GenerationEntry *entry);
+/* Returns the newest generation in use in a result of ctl_node_rotation, borrowed. NULL for generation 0, and for no
+ * response. */
+const Novakms__V1__HeldGeneration *ctl_newest_held(const Novakms__V1__GetRotationResponse *view);
+/* Returns the generation with that number if a node uses it beside the branch of its newest, borrowed; or NULL. */
+const Novakms__V1__HeldGeneration *ctl_rotation_detached(const struct ctl_nodes *nodes,
+                                                         uint32_t number);
 /* Returns a node that holds the secret of exactly this entry and has not abandoned it, or NULL. */
 struct ctl_node *ctl_rotation_holder(const struct ctl_nodes *nodes,
                                      const struct generation_entry *entry);
