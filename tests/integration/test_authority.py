@@ -179,9 +179,9 @@ def test_no_ciphertext_selects_a_skipped_generation(world: Rotated, tmp_path: pa
     (user.shares / "share-2.txt").write_text(world.text(secret, 2, 2))
     for words in (), ("--switch-branch",), ("--confirm-generation", world.newest.hex()):
         assert "add --confirm-generation" in user.give(*pinned, *words, code=4).stderr
-    with fails(FAILED_PRECONDITION, "This node may be deceived"):
+    with fails(FAILED_PRECONDITION, "either branch may be an attacker's"):
         give(2, custodian=2, confirmed=1)
-    with fails(FAILED_PRECONDITION, "This node may be deceived"):
+    with fails(FAILED_PRECONDITION, "either branch may be an attacker's"):
         give(1, custodian=1, confirmed=0)  # The custodian's earlier confirmation still counts.
     assert world.state().detached_generation == 0
     user.give(*pinned, "--confirm-generation", entry["hash"])

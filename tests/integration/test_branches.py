@@ -213,9 +213,12 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
     complete.generations.newest, complete.generations.missing = 2, 0
     with attack.intruder(1) as other:
         other.handlers = {**attack.relays("NodeService/GetStatus"), "GetRecovery": lambda _: complete}
-        assert "--switch-branch" in user.give(*pinned, code=4).stderr
-        assert "add --confirm-generation" in user.give(*pinned, "--switch-branch", code=4).stderr
-        assert "start a new node" in user.give(*pinned, *switch, code=None).stderr
+        for words in (), switch:
+            assert "cannot change its branch" in user.give(*pinned, *words, code=4).stderr
+    # The node itself refuses too, as it must for an older novakmsctl.
+    for custodian in 1, 2:
+        with fails(FAILED_PRECONDITION, REFUSED):
+            attack.give(1, custodian, custodian, confirmed=1)
     assert attack.held(1) == [1]
 
     for number in list(cluster.numbers):
@@ -235,6 +238,8 @@ def test_custodians_switch_only_a_node_that_they_have_recovered(attack: Attack,
         attack.give(node["number"], 1, custodian=1)
     with fails(FAILED_PRECONDITION, REFUSED):
         attack.give(node["number"], 1, custodian=1, confirmed=1)
+    assert "add --switch-branch" in user.give(*pinned, code=4).stderr
+    assert "add --confirm-generation" in user.give(*pinned, "--switch-branch", code=4).stderr
     user.give(*pinned, *switch)
     state = attack.state(node["number"])
     assert (state.newest_generation, state.detached_generation) == (2, 1)

@@ -1096,7 +1096,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[8] =
+static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[9] =
 {
   {
     "contract",
@@ -1194,10 +1194,23 @@ static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_branch",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, keeps_branch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__recovery_generations__field_indices_by_name[] = {
   5,   /* field[5] = collecting */
   0,   /* field[0] = contract */
+  8,   /* field[8] = keeps_branch */
   6,   /* field[6] = lacks_pin */
   3,   /* field[3] = missing */
   1,   /* field[1] = newest */
@@ -1208,7 +1221,7 @@ static const unsigned novakms__v1__recovery_generations__field_indices_by_name[]
 static const ProtobufCIntRange novakms__v1__recovery_generations__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
 {
@@ -1218,7 +1231,7 @@ const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
   "Novakms__V1__RecoveryGenerations",
   "novakms.v1",
   sizeof(Novakms__V1__RecoveryGenerations),
-  8,
+  9,
   novakms__v1__recovery_generations__field_descriptors,
   novakms__v1__recovery_generations__field_indices_by_name,
   1,  novakms__v1__recovery_generations__number_ranges,

@@ -208,10 +208,15 @@ struct  Novakms__V1__RecoveryGenerations
    * The hash of generation `newest`, 32 bytes; empty for generation 0, and up to release 0.3.0.
    */
   ProtobufCBinaryData newest_hash;
+  /*
+   * No shares can move the node to another branch, because approval is on and custodians did not supply
+   * generation `newest` to it. False up to release 0.4.0, whose nodes refuse only the last share.
+   */
+  protobuf_c_boolean keeps_branch;
 };
 #define NOVAKMS__V1__RECOVERY_GENERATIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__recovery_generations__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0, {0,NULL} }
+    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__GetChallengeRequest

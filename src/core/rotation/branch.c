@@ -116,12 +116,26 @@ bool rotation_report_vouches(const struct rotation_report *member,
     return member->source == ADOPTION_FROM_ADMITTED_MEMBER && theirs != NULL && theirs->is_used;
 }
 
+static bool is_newest_recovered(const struct rotation *r) {
+    const struct rotation_held *newest =
+        rotation_report_holds(&r->own, rotation_report_newest(&r->own));
+    return newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS;
+}
+
+bool rotation_keeps_branch(const struct rotation *r) {
+    const struct adoption_generation best = { .source = ADOPTION_FROM_CUSTODIANS,
+                                              .place = ADOPTION_PLACE_BRANCH,
+                                              .is_confirmed = true,
+                                              .requires_approval = r->requires_approval,
+                                              .is_newest_recovered = is_newest_recovered(r),
+                                              .is_newest_confirmed = true };
+    return rotation_newest(r) != 0 && adoption_judge_generation(&best) == ADOPTION_REFUSE;
+}
+
 enum adoption_verdict rotation_judge(const struct rotation *r, const struct rotation_held *held,
                                      const struct rotation_report *member) {
     const struct rotation_report *table = member != NULL ? member : &r->own;
     const uint8_t *hash = held->entry.hash;
-    const struct rotation_held *newest =
-        rotation_report_holds(&r->own, rotation_report_newest(&r->own));
     struct adoption_generation offer = {
         .source = member != NULL ? member->source : held->source,
         .place = ADOPTION_PLACE_BRANCH,
@@ -133,7 +147,7 @@ enum adoption_verdict rotation_judge(const struct rotation *r, const struct rota
         .is_from_other_branch = member != NULL && !rotation_shares_branch(r, member),
         .requires_approval = r->requires_approval,
         .is_vouched = member != NULL ? rotation_report_vouches(member, hash) : held->is_vouched,
-        .is_newest_recovered = newest != NULL && newest->source == ADOPTION_FROM_CUSTODIANS,
+        .is_newest_recovered = is_newest_recovered(r),
         .is_newest_confirmed = r->confirmed_generation == rotation_newest(r),
     };
     if (descends(table, hash, rotation_report_newest(&r->own))) {

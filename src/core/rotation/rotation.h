@@ -219,6 +219,8 @@ bool rotation_is_on_branch(const struct rotation *r, uint64_t now_ms,
                            const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the newest generation in use is the pinned one, or descends from it. */
 bool rotation_has_pin(const struct rotation *r);
+/* Returns true if not even a threshold of custodians can move the node to another branch. */
+bool rotation_keeps_branch(const struct rotation *r);
 /* Describes the newest generation in use, and whether it has authority at that monotonic time. */
 void rotation_standing(const struct rotation *r, uint64_t now_ms, struct adoption_standing *out);
 /* Describes the generations that a lost version of a named key may have had, at that monotonic time. Copies

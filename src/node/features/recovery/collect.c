@@ -175,21 +175,30 @@ static void log_given(const struct recovery *r, uint32_t number, uint32_t genera
     }
 }
 
-static bool explain_join(struct rc rc, bool requires_approval, struct status *why) {
+static const char *advise_on_branch(const struct recovery *r,
+                                    const struct recovery_generations *now) {
+    if (now->lacks_pin) {
+        return "submit shares of the pinned generation or a descendant";
+    }
+    return r->cfg.admission != NULL
+               ? "another branch needs a threshold of this build's custodians, and either branch "
+                 "may be an attacker's. runbooks/generations.md says when they can confirm this "
+                 "node's generation, and when to replace the node"
+               : "another branch needs a threshold of this build's custodians, and a build whose "
+                 "pin allows it";
+}
+
+static bool explain_join(struct rc rc, const char *branch_advice, struct status *why) {
     if (rc.err == E_BAD_AUTH) {
         status_set(
             why, STATUS_FAILED_PRECONDITION,
             "the shares yield a secret that is not on chain, and no text leads from it to one "
             "that is; submit a share again with its complete text, or use other shares");
     } else if (rc.err == E_DENIED) {
-        status_set(
-            why, STATUS_FAILED_PRECONDITION,
-            "the shares' generation does not descend from this node's newest or pinned "
-            "generation; submit newer shares. Another branch needs a threshold of this "
-            "build's custodians%s",
-            requires_approval
-                ? ". This node may be deceived: start a new node, or see runbooks/generations.md"
-                : ", and a build whose pin allows it");
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the shares' generation does not descend from this node's newest or pinned "
+                   "generation; %s",
+                   branch_advice);
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,
                    "the node has kept the share but could not use it (%s); submit it again",
@@ -226,7 +235,7 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
     struct rc rc = keep(r, submission, &text, out);
     log_given(r, submission->number, text.generation, out);
     recovery_tell(r);
-    return explain_join(rc, r->cfg.admission != NULL, why);
+    return explain_join(rc, advise_on_branch(r, &now), why);
 }
 
 bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,

@@ -24,6 +24,7 @@ void recovery_read_generations(const struct recovery *r, const uint8_t root[stat
     const struct rotation_held *pending = rotation_pending(rotation);
     out->has_chain = rotation->has_chain;
     out->lacks_pin = !rotation_has_pin(rotation);
+    out->keeps_branch = rotation_keeps_branch(rotation);
     out->newest = rotation_newest(rotation);
     memcpy(out->newest_hash, rotation_hash(rotation, out->newest), KEYS_HASH_BYTES);
     if (pending != NULL) {

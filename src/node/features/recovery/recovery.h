@@ -98,6 +98,7 @@ struct recovery_generations {
     uint32_t missing; /* The newest entry for which rotation_is_missing holds, or 0. */
     bool is_skipped[GENERATION_MAX + 1]; /* By number: skipped, and not in use. */
     bool lacks_pin;                      /* The build's pinned generation is not in use. */
+    bool keeps_branch;                   /* See rotation_keeps_branch. */
     bool lacks_any;                      /* An entry is missing or skipped. */
 };
 

@@ -347,8 +347,9 @@ static enum ctl_exit tell_json(const Novakms__V1__GiveShareResponse *given) {
     return ctl_json_print(object);
 }
 
+/* `was_serving`: the share went to a node in service, which had not lost the master secret. */
 static enum ctl_exit tell(const struct ctl_options *o, const struct share *share,
-                          const Novakms__V1__GiveShareResponse *given) {
+                          const Novakms__V1__GiveShareResponse *given, bool was_serving) {
     const uint32_t missing = given->missing_generation;
     *share->outcome = *given;
     if (o->json) {
@@ -356,6 +357,9 @@ static enum ctl_exit tell(const struct ctl_options *o, const struct share *share
     }
     if (!given->is_recovered) {
         printf("%" PRIu32 " of %" PRIu32 " given\n", given->given, given->needed);
+    } else if (was_serving && given->given > 0) {
+        printf("the node has accepted the shares, and its newest generation is %" PRIu32 "\n",
+               given->generation);
     } else if (missing != 0) {
         printf("the master secret is back only up to generation %" PRIu32 "\n", given->generation);
     } else {
@@ -379,7 +383,7 @@ static enum ctl_exit tell_unneeded(const struct ctl_options *o, const struct sha
     }
     none.needed = ctl_node_recovery(holder)->needed;
     none.is_recovered = true;
-    return tell(o, share, &none);
+    return tell(o, share, &none, false);
 }
 
 static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
@@ -402,7 +406,8 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     }
     const Novakms__V1__GiveShareResponse *given =
         (const Novakms__V1__GiveShareResponse *)answer.message;
-    return tell(gift->options, gift->share, given);
+    const Novakms__V1__GetStatusResponse *status = ctl_node_status(gift->node);
+    return tell(gift->options, gift->share, given, status != NULL && status->serving);
 }
 
 static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_witnesses *witnesses,
@@ -480,6 +485,25 @@ static bool is_missed_in_service(const struct ctl_nodes *nodes, uint32_t generat
     return false;
 }
 
+/* For a node whose newest generation the share's would replace. Returns false after an error message. */
+static bool check_switch(const struct ctl_options *o, const struct ctl_node *node) {
+    const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(node);
+    if (o->recovery.switches_branch && !own->keeps_branch) {
+        return true;
+    }
+    ctl_complain("%s uses generation %" PRIu32 ", from which this share does not descend. An "
+                 "attacker may have made one of the two. %s Nothing was given.",
+                 node->server, own->newest,
+                 own->keeps_branch
+                     ? "With approval on, this node cannot change its branch, because it did not "
+                       "get its generation from custodians. If both generations are real, "
+                       "docs/operators/runbooks/generations.md says how to keep both and replace "
+                       "the node."
+                     : "Read docs/operators/runbooks/generations.md, and add --switch-branch only "
+                       "if both are real.");
+    return false;
+}
+
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
@@ -506,12 +530,7 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
                          .share = share,
                          .node = other,
                          .needs_approval = needs_approval || o->trust->needs_approval };
-    if (other != NULL && !o->recovery.switches_branch) {
-        ctl_complain(
-            "%s uses generation %" PRIu32 ", from which this share does not descend. An "
-            "attacker may have made one of the two. Read docs/operators/runbooks/"
-            "generations.md, and add --switch-branch only if both are real. Nothing was given.",
-            other->server, ctl_recovery_generations(other)->newest);
+    if (other != NULL && !check_switch(o, other)) {
         return CTL_PERMISSION;
     }
     if (other == NULL) {
