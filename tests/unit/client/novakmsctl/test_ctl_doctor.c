@@ -608,8 +608,69 @@ static void test_only_an_undisputed_generation_is_pinned(void **state) {
     }
 }
 
+static bool advises(enum ctl_topic topic, const char *words) {
+    for (size_t i = 0; i < report.count; i++) {
+        if (report.at[i].topic == topic) {
+            return strstr(report.at[i].action, words) != NULL;
+        }
+    }
+    fail_msg("%s is not reported", ctl_topics[topic].id);
+    return false;
+}
+
+static void test_an_added_enclave_needs_no_gone_and_no_majority(void **state) {
+    (void)state;
+    for (int is_named = 0; is_named <= 1; is_named++) {
+        build("E", "1Wm 1 1");
+        add_candidate(1, &survey.at[1])->is_named = is_named;
+        ctl_judge_candidates(&survey, 0);
+        ctl_check_all(&survey, &report);
+        assert_int_equal(report.at[0].change_count, is_named);
+        assert_true(advises(TOPIC_MAJORITY_LOST, "as after a restart"));
+        assert_int_equal(advises(TOPIC_MAJORITY_LOST, "once that instance is named"), !is_named);
+        assert_false(advises(TOPIC_MAJORITY_LOST, "now by `doctor`"));
+        report.count = 0;
+        ctl_plan_recovery(&survey, &report);
+        assert_int_equal(advises(TOPIC_MAJORITY_LOST, "now by `doctor`"), is_named);
+    }
+}
+
+static void test_sources_that_work_for_another_node_are_not_replaced(void **state) {
+    (void)state;
+    for (int is_cut = 0; is_cut <= 1; is_cut++) {
+        build("E", "1W 1W");
+        set_sources(&survey.at[0], is_cut ? "ooo" : "fff");
+        set_sources(&survey.at[1], "fff");
+        ctl_check_sources(&survey, &report);
+        assert_int_equal(advises(TOPIC_NO_SPARE_SOURCE, "replace the source"), !is_cut);
+        assert_int_equal(advises(TOPIC_SOURCE_FAILED, "egress"), is_cut);
+    }
+}
+
+static void test_an_ignored_detachment_hides_no_reorganization(void **state) {
+    (void)state;
+    uint8_t bytes[ABI_WORD_BYTES] = { 0 };
+    const ProtobufCBinaryData word = { sizeof(bytes), bytes };
+    Novakms__V1__GenerationEntry entry = { .generation = 1, .hash = word, .parent_hash = word };
+    Novakms__V1__HeldGeneration held = { .entry = &entry, .is_used = true };
+    Novakms__V1__HeldGeneration *list[] = { &held };
+    const Novakms__V1__GetRotationResponse view = { .generations_contract = word,
+                                                    .n_held = 1,
+                                                    .held = list };
+    const Novakms__V1__GetRotationResponse *const views[] = { &view };
+    for (held.is_on_chain = 0; held.is_on_chain <= 1; held.is_on_chain++) {
+        build("E", "1W");
+        survey.ignores[TOPIC_DETACHED] = true;
+        ctl_note_generations(&survey, views);
+        assert_int_equal(ctl_check_verdicts(&survey, &report, TOPIC_OFF_CHAIN), !held.is_on_chain);
+    }
+}
+
 int main(void) {
-    struct CMUnitTest tests[7 + ROW_COUNT] = {
+    struct CMUnitTest tests[10 + ROW_COUNT] = {
+        cmocka_unit_test(test_an_added_enclave_needs_no_gone_and_no_majority),
+        cmocka_unit_test(test_sources_that_work_for_another_node_are_not_replaced),
+        cmocka_unit_test(test_an_ignored_detachment_hides_no_reorganization),
         cmocka_unit_test(test_no_remedy_names_the_platform_on_plain_nitro),
         cmocka_unit_test(test_starting_instances_are_not_deployed_again),
         cmocka_unit_test(test_an_excluded_branch_withholds_the_pin_and_warns_of_its_stop),
@@ -619,7 +680,7 @@ int main(void) {
         cmocka_unit_test(test_only_an_undisputed_generation_is_pinned),
     };
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        tests[7 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
+        tests[10 + i] = (struct CMUnitTest){ rows[i].instances, test_row, NULL, NULL, &rows[i] };
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -100,12 +100,21 @@ struct ctl_set ctl_displaced(const struct ctl_survey *s, const struct ctl_candid
 
 void ctl_advise_restarts(struct ctl_item *item, const struct ctl_survey *s,
                          const struct ctl_set *set) {
-    if (ctl_set_without(*set, ctl_displaced(s, NULL)).count < set->count) {
-        ctl_item_advise(
-            item,
-            "A new enclave responds at the URL of an instance that does not, as after a restart. "
-            "With --measurement, it is verified and registered once that instance is named with "
-            "--gone.");
+    bool is_displaced = false;
+    bool awaits_gone = false;
+    for (size_t i = 0; i < s->candidate_count; i++) {
+        const struct ctl_candidate *c = &s->candidates[i];
+        const bool displaces = ctl_set_without(*set, ctl_displaced(s, c)).count < set->count;
+        is_displaced = is_displaced || displaces;
+        awaits_gone = awaits_gone || (displaces && !c->is_named);
+    }
+    if (is_displaced) {
+        ctl_item_advise(item, "A new enclave responds at the URL of an instance that does not, as "
+                              "after a restart.");
+    }
+    if (awaits_gone) {
+        ctl_item_advise(item, "With --measurement, it is verified and registered once that "
+                              "instance is named with --gone.");
     }
 }
 

@@ -33,20 +33,6 @@ static bool stop_gone(struct ctl_item *item, const struct ctl_survey *s) {
     return true;
 }
 
-bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set) {
-    const struct ctl_set holders = ctl_select(s, IS_RUNNING | HAS_SECRET, 0);
-    const struct ctl_set others = ctl_set_without(holders, *set);
-    bool differs = false;
-    for (size_t i = 0; i < s->count; i++) {
-        for (size_t k = 0; set->has[i] && holders.has[i] && k < s->count; k++) {
-            differs = differs ||
-                      (others.has[k] && (s->at[i].lacking.has[k] || s->at[k].lacking.has[i] ||
-                                         strcmp(s->at[i].secret_hash, s->at[k].secret_hash) != 0));
-        }
-    }
-    return differs;
-}
-
 /* Neither a majority nor a higher number shows which branch is real. Returns false if the generations agree. */
 static bool warn_of_branches(struct ctl_item *item, const struct ctl_survey *s,
                              const struct ctl_set *set) {
@@ -260,6 +246,7 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(item,
                         "Leave them running. Their data must be saved in this directory, and their "
                         "secret must be on another node or with a threshold of custodians.");
+        (void)warn_of_branches(item, s, &given_up);
         ctl_item_save(item, s, &unsaved);
     } else if (given_up.count > 0 && ctl_stop_obstacle(s, &given_up) != NULL) {
         report_unsaved(s, r, &given_up);
@@ -490,9 +477,11 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
     const bool is_split = ctl_set_without(able, kept).count > 0;
     struct ctl_item *item = ctl_report_add(
         r, is_split ? TOPIC_TWO_CLUSTERS : TOPIC_PARTITION, &others,
-        "These nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
+        "%sThese nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
+        ctl_generations_differ(s, &others) ? "The cluster may have forked. " : "",
         s->at[kept_idx].id, is_split ? " Both sides have a majority." : "");
     if (warn_of_branches(item, s, &others)) {
+        item->page = ctl_topics[TOPIC_GENERATION_MISSING].page;
         ctl_item_advise(item, "Restart no node, and save the data of all. Different generations "
                               "keep the sides apart even on a working network.");
         ctl_item_save(item, s, &known);
@@ -521,6 +510,10 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(item,
                         "After a stop on chain, wait for three times REGISTRY_REFRESH_SECONDS. "
                         "Otherwise remove the reason that the other voters report.");
+    }
+    if (ctl_has_additions(s) && r->at[0].topic == TOPIC_MAJORITY_LOST) { /* Else it is offered. */
+        ctl_item_advise(item, "New enclaves are registered after this step, or now by `doctor` "
+                              "with the same --add and --gone.");
     }
     if (is_cut_off(s)) {
         offer_restart(item, s, &lacking);

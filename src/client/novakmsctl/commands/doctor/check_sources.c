@@ -5,9 +5,16 @@
 
 #include "novakmsctl/commands/doctor/checks.h"
 
-#define REPLACE                                                                               \
-    "Fix the cause that the list of instances shows, or replace the source: run `novakmsctl " \
-    "cluster init FILE --chain-sources A,B,C` in your clone, and upgrade."
+#define REPEAT                                                                                  \
+    "A node reports a fault for three times REGISTRY_REFRESH_SECONDS after its end, so repeat " \
+    "this command in a minute. "
+#define REPLACE                                                                                   \
+    REPEAT "If the fault stays, fix the cause that the list of instances shows, or replace the "  \
+           "source: run `novakmsctl cluster init FILE --chain-sources A,B,C` in your clone, and " \
+           "upgrade."
+#define RECONNECT                                                                           \
+    REPEAT "If the fault stays, fix the network or egress of these nodes' hosts: the same " \
+           "sources work for another node."
 #define REVIVE                                                                                \
     "Fix the cause that the list of instances shows now. During a halt, nodes leave service " \
     "three minutes after any source fails, and return as soon as all sources work."
@@ -30,6 +37,30 @@ static size_t count_sources(const struct ctl_instance *node,
     return count;
 }
 
+static bool works_anywhere(const struct ctl_survey *s, const char *host) {
+    for (size_t i = 0; i < s->count; i++) {
+        for (size_t k = 0; k < s->at[i].source_count; k++) {
+            if (is_ok(&s->at[i].sources[k]) && strcmp(s->at[i].sources[k].host, host) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Other sources do not help a node that reaches none of its own, while those work elsewhere. */
+static const char *remedy_of(const struct ctl_survey *s, const struct ctl_set *set) {
+    for (size_t i = 0; i < s->count; i++) {
+        for (size_t k = 0; set->has[i] && k < s->at[i].source_count; k++) {
+            const struct ctl_source *source = &s->at[i].sources[k];
+            if (strcmp(source->state, "failing") != 0 || !works_anywhere(s, source->host)) {
+                return REPLACE;
+            }
+        }
+    }
+    return RECONNECT;
+}
+
 bool ctl_check_spare_source(const struct ctl_survey *s, struct ctl_report *r,
                             const struct ctl_set *among) {
     struct ctl_set set = { 0 };
@@ -49,9 +80,10 @@ bool ctl_check_spare_source(const struct ctl_survey *s, struct ctl_report *r,
                                            "first, %zu of %zu work, and a read needs %zu.",
                                            count_sources(first, is_ok), first->source_count,
                                            first->source_count / 2 + 1);
-    ctl_item_advise(
-        item, "Take a backup, and restart no node. " REPLACE
-              " To finish an upgrade to these nodes regardless, add --ignore no-spare-source.");
+    ctl_item_advise(item,
+                    "Take a backup, and restart no node. %s To finish an upgrade to these nodes "
+                    "regardless, add --ignore no-spare-source.",
+                    remedy_of(s, &set));
     ctl_item_backup(item);
     return true;
 }
@@ -90,6 +122,6 @@ void ctl_check_sources(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(ctl_report_add(r, TOPIC_SOURCE_FAILED, &set,
                                        "These chain sources fail, lag or disagree:%.*s.",
                                        (int)strlen(hosts) - 1, hosts),
-                        "%s", is_halted(s) ? REVIVE : REPLACE);
+                        "%s", is_halted(s) ? REVIVE : remedy_of(s, &set));
     }
 }

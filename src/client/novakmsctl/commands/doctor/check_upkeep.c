@@ -51,8 +51,16 @@ static const struct {
                            "Keep a copy of the restored file, and take a backup now.", NULL },
     [TOPIC_BACKUP_RETIRED] = { "The last backup is of a retired generation.", "Take a backup now.",
                                NULL },
+    [TOPIC_OFF_CHAIN] = { "The entry of a generation in use is no longer on chain.",
+                          "Keep the nodes running. If its hash is in your record of rotations, the "
+                          "owner appends it again at once.",
+                          "rotate --status" },
     [TOPIC_DETACHED] = { "A generation in use is not on chain, or was skipped.",
-                         "Keep its shares. After a reorganization, the owner appends it again.",
+                         "A skipped generation stays detached, and the nodes cannot tell who "
+                         "still has its shares. Once a threshold of custodians has confirmed that "
+                         "they keep them, add --ignore generation-detached. An entry that leaves "
+                         "the "
+                         "chain is then still reported, as generation-off-chain.",
                          "rotate --status" },
     [TOPIC_GENERATIONS_UNREADABLE] = { "These nodes cannot read KMSGenerations.",
                                        "Check the chain's servers, and the address in the build.",

@@ -48,9 +48,6 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r);
 void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
                         const struct ctl_set *set);
 
-/* Returns true if a node of the set and another node with the secret do not hold the same generations. */
-bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set);
-
 /* ---- Whether it is prepared for the next failure (check_upkeep.c) ---- */
 
 /* Reports the instances whose verdict on this topic is CTL_FAILS, unless the operator ignores the topic. */

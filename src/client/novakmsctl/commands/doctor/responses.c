@@ -211,12 +211,15 @@ static void note_newest(struct ctl_instance *node, const rotation_view *view) {
     }
     struct span hash = span_of(view->master_secret_hash);
     bool is_confirmed = true;
+    bool has_left = false;
     for (size_t i = 0; i < view->n_held; i++) {
         if (view->held[i]->is_used) {
             hash = span_of(view->held[i]->entry->hash);
             is_confirmed = view->held[i]->is_on_chain;
+            has_left = has_left || !is_confirmed;
         }
     }
+    judge(node, TOPIC_OFF_CHAIN, has_left);
     if (is_confirmed && hash.len == HASH_BYTES) {
         (void)ctl_hex_text(hash, node->generation_hash);
     }

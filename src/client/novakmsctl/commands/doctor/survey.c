@@ -115,6 +115,20 @@ struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx) {
     return side;
 }
 
+bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set) {
+    const struct ctl_set holders = ctl_select(s, IS_RUNNING | HAS_SECRET, 0);
+    const struct ctl_set others = ctl_set_without(holders, *set);
+    bool differs = false;
+    for (size_t i = 0; i < s->count; i++) {
+        for (size_t k = 0; set->has[i] && holders.has[i] && k < s->count; k++) {
+            differs = differs ||
+                      (others.has[k] && (s->at[i].lacking.has[k] || s->at[k].lacking.has[i] ||
+                                         strcmp(s->at[i].secret_hash, s->at[k].secret_hash) != 0));
+        }
+    }
+    return differs;
+}
+
 unsigned ctl_wanted_count(const struct ctl_survey *s) {
     return s->node_count != 0 ? s->node_count : CTL_NODE_COUNT_DEFAULT;
 }

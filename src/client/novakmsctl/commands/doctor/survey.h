@@ -218,6 +218,8 @@ struct ctl_set ctl_of_version(const struct ctl_survey *s, uint64_t version_id, u
 uint64_t ctl_main_version(const struct ctl_survey *s, unsigned all, unsigned none);
 /* Returns the working nodes that exchange data with instance idx, directly or not, and that instance. */
 struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx);
+/* Returns true if a node of the set and another node with the secret do not hold the same generations. */
+bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set);
 /* Returns how many nodes the cluster should have. */
 unsigned ctl_wanted_count(const struct ctl_survey *s);
 /* Returns the index of the instance with this wallet, or s->count. */

@@ -82,7 +82,10 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(BACKUP_OLD, "backup-old", CRITICAL, "runbooks/backups-failing", "If all nodes stop, later writes are lost.") \
     X(PERMISSION, "backup-permission", WARNING, "backup", "Scheduled backups fail once it has expired.") \
     X(ROTATION, "rotation-pending", WARNING, "rotation", "The new generation is not in use, and upgrades must wait.") \
-    X(DETACHED, "generation-detached", CRITICAL, "runbooks/generations", "A recovery would not bring it back.") \
+    X(OFF_CHAIN, "generation-off-chain", CRITICAL, "runbooks/generations", \
+      "A recovery would not bring it back, even with its shares.") \
+    X(DETACHED, "generation-detached", CRITICAL, "runbooks/generations", \
+      "A recovery with only the newest shares would lose its keys and backups.") \
     X(GENERATIONS_UNREADABLE, "generations-unreadable", WARNING, "runbooks/generations", \
       "The nodes miss a rotation, and new nodes do not serve.") \
     X(STORE_FILLING, "store-filling", WARNING, "runbooks/storage-full", "At the limit, writes fail.") \
