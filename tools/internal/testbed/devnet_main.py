@@ -280,7 +280,7 @@ def command_shares(net: Devnet, options: Options) -> None:
     team = people(net, options.command)
     team.fetch_shares()
     team.take_backup()
-    say("each custodian has a share, and the operator has kms.backup")
+    say("each custodian has a share, and the operator has kms.backup, backup.key and permission")
 
 
 def changes(do: Do) -> Do:

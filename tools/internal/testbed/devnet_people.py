@@ -26,6 +26,7 @@ WAIT_S = 300
 SYNC = "custodian sync --identity key.txt --out shares"
 GIVE = 'recovery give %s --identity key.txt --chain-rpc "$RPC1" --chain-rpc "$RPC2" --yes'
 OWNER = " --identity owner.key"
+BACKUP_KEY = " --identity backup.key --permission permission"
 
 Step = dict[str, Any]  # A problem that doctor reports, or the next step of a procedure.
 
@@ -139,7 +140,14 @@ class People:
             self.ctl(SYNC, custodian)
 
     def take_backup(self) -> None:
-        self.ctl(f"backup kms.backup --measurement {self.measurement()}" + OWNER)
+        """Leaves the key and the permission that the manual's backup commands name."""
+        home = self.home("operator")
+        if not (home / "backup.key").exists():
+            self.ctl("identity new backup.key")
+        if not (home / "permission").exists():
+            wallet = json.loads(self.ctl("identity show backup.key --json"))["wallet"]
+            self.ctl(f"permit {wallet} --out permission" + OWNER)
+        self.ctl(f"backup kms.backup --measurement {self.measurement()}" + BACKUP_KEY)
 
     def await_reason(self, nodes: Collection[Node], text: str) -> None:
         for node in nodes:
@@ -281,4 +289,8 @@ class People:
         self.rotate(2, lambda: [self.ctl(fetch, custodian) for custodian in range(1, COUNT + 1)])
         say(f"{survivor['name']} returns with generation 1")
         self.net.order(survivor, "heal")
+        # A node reports its sources' faults for a while after their end.
+        until(f"{survivor['name']} did not reach its chain sources", lambda: {
+            source["state"] for source in (self.net.page(survivor) or {}).get("chain_sources", [])
+        } == {"ok"}, WAIT_S, self.pause_s)
         self.follow(f"doctor --measurement {self.measurement()}", "two-clusters")

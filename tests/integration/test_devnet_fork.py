@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""tools/devnet fork, and its resolution by "Both hashes are in your record" in
+docs/operators/runbooks/generations.md. Nodes 1 and 2 use generation 2, and node 3 uses generation 1."""
+import json
+import pathlib
+from typing import Any
+
+from scenario import await_state, await_status, devnet, members, plain_devnet, status
+from devnet_custody import GIVERS
+from devnet_people import GIVE, OWNER, People
+
+FORKED = "cluster has forked"
+# Only these waits are shortened: with their defaults, the test would mostly sleep.
+SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
+            "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
+
+
+def rotation(people: People) -> dict[str, Any]:
+    """Returns the state that `rotate --status` derives from all nodes."""
+    def look() -> dict[str, Any] | None:
+        state = dict(json.loads(people.ctl("rotate --status --json")))
+        return None if any(node["error"] for node in state["nodes"]) else state
+
+    return await_state("every node responds", look)
+
+
+def assert_no_rotation(people: People) -> None:
+    """The first command would start generation 3, and the second would report success."""
+    assert rotation(people)["is_forked"]
+    for options in "", " --generation 2":
+        done = people.attempt("rotate --yes" + options + OWNER)
+        assert done.returncode == 1 and FORKED in done.stderr, done
+    assert rotation(people)["pending"] is None
+
+
+def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
+    with plain_devnet(tmp_path, *(word for setting in SETTINGS for word in ("--set", setting))) as net:
+        devnet(net, "fork")
+        people, nodes = People(net, pause_s=0.3), members(net)
+        code = " --measurement " + people.measurement()
+        await_status("it has read entry 2", lambda page: page["rotation"]["missing"] == 2, nodes[2])
+        hashes = [status(node)["rotation"]["generation_hash"] for node in nodes]
+        assert hashes[0] == hashes[1] != hashes[2]
+
+        fork = people.follow("doctor" + code, "two-clusters")
+        assert fork["detail"].startswith("The cluster may have forked")
+        assert fork["page"].endswith("runbooks/generations.md")
+        shown = people.ctl("rotate --status")
+        assert FORKED in shown and all(value in shown for value in hashes)
+        assert_no_rotation(people)
+
+        # Node 3 rotated to its generation, so it cannot switch. The first custodian learns that.
+        give = GIVE + " --confirm-generation %s"
+        done = people.attempt(give % ("new-shares/*-generation-2-*.age --switch-branch", hashes[2]), 1)
+        assert done.returncode == 4 and "cannot change its branch" in done.stderr, done
+
+        said = [people.ctl(give % ("shares/*-generation-1-*.age", hashes[0]), number)
+                for number in GIVERS]
+        assert "has accepted the shares" in said[-1] and "is back" not in said[-1]
+        await_status("it is detached", lambda page: page["rotation"]["detached"] == 1, *nodes[:2])
+        assert_no_rotation(people)
+
+        # The commands that doctor prints run as they are.
+        save = fork["commands"][0]["command"]
+        assert "--identity backup.key" in save
+        people.ctl(save.removeprefix("novakmsctl "))
+        old = net.node("3")
+        recover = f"recover --gone {net.instance_id(old)}" + code
+        net.kill(old)
+        net.start(old)
+        people.register(recover, [old])
+        people.follow(recover, "done", {"instance-unreachable": people.send})
+        people.take_backup()
+
+        state = rotation(people)
+        assert (state["state"], state["is_forked"], state["detached"]) == ("idle", False, [1])
+        assert f"Generation 1 is detached. Its hash is {hashes[2]}" in people.ctl("rotate --status")
+        assert "--ignore generation-detached" in people.follow("doctor" + code,
+                                                               "generation-detached")["action"]
+        people.follow("doctor --ignore generation-detached" + code, "")
