@@ -19,7 +19,7 @@ import child_keys
 from approvals import Custodians, Intruder, call, ctl
 from chain import Helios
 from cluster import Cluster
-from devnet_base import http
+from devnet_base import http, listens
 from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, CallError, eventually, fails
 from test_approval import World, await_refusal, rotate, set_hash
@@ -101,7 +101,7 @@ def test_whoever_supplies_generation_0_chooses_no_voters(world: Rotated) -> None
         setattr(giver, "state", state)
         giver.lie = lambda *asked: is_offered.wait(30) and giver.lie(*asked)  # It may be asked early.
         joiner = net.add_nodes(settings={"PINNED_GENERATION_HASH": "0x" + world.newest.hex()})[0]
-        eventually("the joiner waits", lambda: net.page(joiner))
+        eventually("the joiner listens", lambda: listens(joiner["listen"]))  # Its pages come earlier.
         giver.offer(world.leaked)
         is_offered.set()
         eventually("it has generation 0", lambda: "secret.fetched" in cluster.log(joiner), every_s=0.2)
