@@ -485,6 +485,37 @@ def test_lies_on_two_ports_do_not_stop_the_third(allowed: Enclave) -> None:
     assert [sign(agent) for _ in range(20)] == [signature] * 20
 
 
+@pytest.mark.parametrize("first, cause", [("claims a removal", "has removed the grant"),
+                                          ("release 0.4.0", "novakmsctl upgrade")])
+def test_a_call_gets_one_whole_cause(enclave: Enclave, first: str, cause: str) -> None:
+    """The last port has no proxy. It may return, so the error is transient."""
+    for port, name in (8001, first), (8002, "release 0.4.0"):
+        enclave.proxy(port, enclave.stack.enter_context(Impostor(IMPOSTORS[name][0])).address)
+    agent = enclave.start("--timeout=2m")
+    line = noted(agent, 8001, cause)
+    noted(agent, 8002, "release 0.4.0")
+    assert failure(agent, "Get", key=b"k") == (CODE.UNAVAILABLE, line)
+
+
+def test_a_lost_refusal_blames_no_proxy(enclave: Enclave) -> None:
+    """Only the second refusal arrives before its connection closes."""
+    numbers = itertools.count(1)
+
+    def refuse(*_: object) -> bytes:
+        if next(numbers) != 2:
+            raise ConnectionError
+        return goaway(CODE.PERMISSION_DENIED, "GRANT_REMOVED")
+
+    impostor = enclave.stack.enter_context(Impostor(after_ticket(refuse)))
+    enclave.proxy(8001, impostor.address)
+    agent = enclave.start("--timeout=2m", ports=(8001,))
+    noted(agent, 8001, "has closed the connection without a response")
+    line = noted(agent, 8001, "has removed the grant")
+    await_state("another refusal is lost", lambda: len(impostor.methods) > 3)  # The first is Attest.
+    assert failure(agent, "Get", key=b"k") == (CODE.PERMISSION_DENIED, line)
+    assert "node is down" not in agent.log.read_text()
+
+
 def test_a_busy_node_is_asked_again_on_the_same_connection(enclave: Enclave) -> None:
     busy = error(CODE.RESOURCE_EXHAUSTED, "RATE_LIMITED")
     impostor = enclave.stack.enter_context(Impostor(busy))

@@ -65,13 +65,16 @@ struct port {
     struct wallet node;
     struct term term;
     uint64_t met_at_ms;
+    bool
+        is_screening; /* Its server has shown a certificate, and the screening has no result yet. */
     uint32_t busy_count;
     struct request first;
 
     struct request renewal;
     uint32_t reconnect_count; /* Since a screening last ended. */
     bool has_noted;
-    char problem[STATUS_TEXT_BYTES]; /* The latest that was noted. Empty: the port works. */
+    bool is_refused;       /* The problem is the result of a screening. */
+    struct status problem; /* The latest that was noted. Without a text, the port works. */
 };
 
 struct attester {
@@ -90,14 +93,29 @@ static uint64_t jitter(uint64_t span) {
     return has_chance ? span / 2 + span / 2 * chance / UINT16_MAX : span;
 }
 
-static void note(struct port *port, const char *problem) {
-    if (port->has_noted && strcmp(problem, port->problem) == 0) {
-        return;
-    }
+static void note(struct port *port, const struct status *problem, bool is_refused) {
+    const bool is_news = !port->has_noted || strcmp(problem->text, port->problem.text) != 0;
     port->has_noted = true;
-    text_copy(problem, port->problem, sizeof(port->problem));
-    if (port->attester->cfg.note_cb != NULL) {
-        port->attester->cfg.note_cb(port->number, problem[0] == '\0' ? NULL : problem);
+    port->is_refused = is_refused;
+    port->problem = *problem;
+    if (is_news && port->attester->cfg.note_cb != NULL) {
+        port->attester->cfg.note_cb(port->number, problem->text[0] == '\0' ? NULL : problem->text);
+    }
+}
+
+void attester_explain(const struct attester *a, struct status *why) {
+    const struct status *best = NULL;
+    size_t denied_count = 0;
+    for (size_t i = 0; i < a->cfg.file->nodes.count; i++) {
+        const struct port *port = &a->ports[i];
+        const bool is_denied = port->is_refused && port->problem.code == STATUS_PERMISSION_DENIED;
+        best = is_denied || (port->is_refused && best == NULL) ? &port->problem : best;
+        denied_count += is_denied ? 1 : 0;
+    }
+    if (best != NULL) {
+        const enum status_code code = why->code;
+        *why = *best;
+        why->code = denied_count == a->cfg.file->nodes.count ? STATUS_PERMISSION_DENIED : code;
     }
 }
 
@@ -166,6 +184,7 @@ struct tls_ticket attester_choose_ticket(void *check_ctx, const struct identity_
     port->node = server->wallet;
     port->term = (struct term){ 0 };
     port->met_at_ms = clock_mono_ms();
+    port->is_screening = true;
     port->busy_count = 0;
     if (ticket == NULL || port->met_at_ms >= ticket->term.ends_at_ms) {
         return (struct tls_ticket){ NULL, SPAN_EMPTY };
@@ -179,9 +198,11 @@ struct tls_ticket attester_choose_ticket(void *check_ctx, const struct identity_
 
 /* Notes the result of a screening, unless rc continues it. Returns rc. */
 static RC conclude(struct port *port, struct rc rc, struct status *why) {
+    static const struct status works = { .code = STATUS_OK };
     if (rc.err != E_AGAIN) {
         status_complete(why, rc);
-        note(port, rc.err == E_OK ? "" : why->text);
+        note(port, rc.err == E_OK ? &works : why, rc.err != E_OK);
+        port->is_screening = false;
         port->reconnect_count = 0;
         port->attester->due_at_ms = 0;
     }
@@ -205,6 +226,7 @@ static RC reconnect(struct port *port, struct rpc_screen_request *next, struct s
     if (port->reconnect_count++ == RECONNECT_COUNT_MAX) {
         return refuse(port, &(struct rpc_screening){ .status.code = STATUS_UNAUTHENTICATED }, why);
     }
+    port->is_screening = false;
     next->step = RPC_SCREEN_RECONNECT;
     return ERR(AGAIN);
 }
@@ -322,10 +344,23 @@ static RC judge(void *ctx, const struct rpc_screening *got, struct rpc_screen_re
                     why);
 }
 
+/* A node closes a connection that it refuses, and a proxy then closes both directions, so the refusal can get lost.
+ * That does not replace a refusal which has arrived before. */
 static void explain(void *ctx, enum rpc_setback setback, struct status *why) {
     struct port *port = ctx;
-    enclave_explain_setback(port->number, setback, why);
-    note(port, why->text);
+    const bool is_cut = port->is_screening && setback == RPC_SETBACK_CLOSED;
+    port->is_screening = false;
+    if (is_cut) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "the node behind vsock:%u has closed the connection without a response, and is "
+                   "asked again. If this lasts, the cluster's operator runs: novakmsctl doctor",
+                   port->number);
+    } else {
+        enclave_explain_setback(port->number, setback, why);
+    }
+    if (!is_cut || !port->is_refused) {
+        note(port, why, false);
+    }
 }
 
 /* Any server may be shown a document, which is useless without the TLS key. The pin decides about calls. */

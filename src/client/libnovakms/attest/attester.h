@@ -44,5 +44,9 @@ void attester_close(struct attester **attester);
 void attester_configure(struct attester *attester, size_t idx, struct rpc_channel_cfg *cfg);
 /* The ticket_cb of the client's TLS configuration. */
 struct tls_ticket attester_choose_ticket(void *check_ctx, const struct identity_peer *server);
+/* For a call that has reached no admitted node. If a port's latest state is a refusal, that becomes the message in
+ * *why, preferably one that concerns the grant. The code becomes PERMISSION_DENIED if every port denies the grant, and
+ * otherwise stays: one server that has proved nothing must not make an outage look final. */
+void attester_explain(const struct attester *attester, struct status *why);
 /* Call before each attempt. Starts the renewals that are due, and leaves connections whose tickets expire. */
 void attester_refresh(struct attester *attester);

@@ -242,7 +242,11 @@ static struct novakms_result *last_failure(struct client_call *call) {
         call->failure.status.code =
             STATUS_UNAVAILABLE; /* Also after a timeout: nothing was sent. */
     }
-    if ((is_unreached || call->rank == CLIENT_RANK_SILENT) && call->rejection[0] != '\0') {
+    if (call->client->attester != NULL) { /* Two of its messages do not fit into one. */
+        if (call->rank <= CLIENT_RANK_UNREACHED) {
+            attester_explain(call->client->attester, &call->failure.status);
+        }
+    } else if ((is_unreached || call->rank == CLIENT_RANK_SILENT) && call->rejection[0] != '\0') {
         /* A timeout during the backoff after a rejection already repeats it. */
         if (!span_has_prefix(span_str(call->failure.status.text), span_str(call->rejection))) {
             status_lead(&call->failure.status, "%s; and ", call->rejection);
