@@ -123,7 +123,8 @@ bool replica_in_service(const struct replica *r, struct status *why) {
         status_set(why, STATUS_UNAVAILABLE, "the registry does not list this node any more");
     } else {
         status_set(why, STATUS_UNAVAILABLE,
-                   "it has the data of %zu other members in service, and needs that of %zu",
+                   "it has the data of %zu other members in service, and needs that of %zu; "
+                   "it waits START_WAIT_SECONDS for members that do not respond",
                    complete_count(r),
                    voters_current(r->voters)->number != 0 ? voters_read_count(r->voters)
                                                           : membership_read_count(&r->membership));

@@ -289,7 +289,7 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
         status_set(why, STATUS_FAILED_PRECONDITION,
                    "hold_id: this node is not awaiting a restore for that recovery");
     } else if (!is_ready) {
-        status_lead(why, "this node is not ready for data yet, try again in a few seconds: ");
+        status_lead(why, "this node is not ready for data yet, try again later: ");
     } else {
         audit_note(shared->audit, AUDIT_DATA_RESUMED, NULL, "reason=\"%s\"", reason);
         /* Event recovery.resumed: The owner resumed without a backup. */
