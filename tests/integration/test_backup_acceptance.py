@@ -93,7 +93,7 @@ class Site(World):
     def assert_refused(self, number: int, name: str, *options: object, count: int, backup: str) -> None:
         said = self.restore(number, name, *options, code=1).stderr
         assert "is retired: 2 custodians must run `novakmsctl approve --backup HASH`" in said, said
-        assert "%d accepted %s" % (count, backup) in said, said
+        assert "%d accepted %s" % (count, backup) in said and "Each node counts" in said, said
 
 
 @pytest.fixture(scope="module", name="site")

@@ -694,6 +694,17 @@ def test_a_node_of_release_0_4_exposes_nothing(world: World, app: Enclave) -> No
             served(conn, "Put", key=b"replicated", value=b"v")
         await_status("it has the value", lambda s: s["data_store"]["total_keys"] > key_count, older)
 
+        state, file = world.net.state, world.net.dir / "attested.app"
+        file.write_text(
+            f"format=2\napp_id={app.app_id}\nchain_id={state['chain_id']}\nkms_app_id=1\n"
+            f"app_registry={world.registry}\nkms_registry={state['kms_registry']}\n"
+            f"signer={status(older)['node']['statement_signers']['0']}\nsigner_generation=0\n"
+            f"derive_generation=0\nderive_kdf=nova-v2\nnodes=vsock:8001\nhosts={ROLE}\n")
+        check = f'novakmsctl app check --app {file} --rpc-url "$RPC_URL"'
+        assert "The others need release 0.5.0" in shell(world.net, check).stderr
+        alone = shell(world.net, f"{check} --server {older.entry['url']}", code=1)
+        assert "no node can verify the application's attestation" in alone.stdout
+
 
 def test_the_platforms_registry_has_no_grants(make_live_node: Any) -> None:
     node = make_live_node()

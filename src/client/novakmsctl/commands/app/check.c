@@ -383,6 +383,15 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
         }
     }
     const bool attests = file->format == APP_FILE_FORMAT_ATTESTED && c->signers.is_on_chain;
+    if (attests && c->signers.attesting_count == 0) {
+        add_problem(c, NULL,
+                    "no node can verify the application's attestation. Ask the operator to upgrade "
+                    "the cluster to release 0.5.0 or later.");
+    } else if (attests && c->signers.attesting_count < c->signers.node_count) {
+        ctl_warn("warning: the application can use only %zu of the %zu nodes. The others need "
+                 "release 0.5.0 or later.",
+                 c->signers.attesting_count, c->signers.node_count);
+    }
     return attests || !wallet_is_zero(&o->app.owner) ? compare_grants(o, c) : CTL_DONE;
 }
 

@@ -230,6 +230,11 @@ static enum ctl_exit report(const struct restoring *r, const struct novakms_resu
                  "chunks of this one.",
                  has_several(r->o) ? " from this file" : "");
     }
+    if (result->reason == REASON_APPROVAL_REQUIRED) {
+        ctl_warn("Each node counts only the acceptances that reached it, and has none from before "
+                 "it got the master secret. If enough custodians have accepted already, have all "
+                 "of them repeat their command, or name another node with --server.");
+    }
     if (strstr(result->text, "not made by KMSRegistry's owner") != NULL) {
         ctl_warn("An application's owner cannot sign a restore: ask the cluster's operator to run "
                  "this command. If KMSRegistry's owner did sign, use the same file, keys and "
