@@ -704,6 +704,11 @@ def test_a_node_of_release_0_4_exposes_nothing(world: World, app: Enclave) -> No
         assert "The others need release 0.5.0" in shell(world.net, check).stderr
         alone = shell(world.net, f"{check} --server {older.entry['url']}", code=1)
         assert "no node can verify the application's attestation" in alone.stdout
+        key = world.net.dir / "app-owner.key"
+        key.touch(0o600)
+        key.write_text(world.key.key.hex())
+        listing = f"novakmsctl secret list --app {file} --identity {key} --server {older.entry['url']}"
+        assert "needs release 0.5.0" in shell(world.net, listing, code=5).stderr
 
 
 def test_the_platforms_registry_has_no_grants(make_live_node: Any) -> None:

@@ -57,6 +57,11 @@ static RC explain_refusal(const struct status *said, struct status *why) {
                "it %s the application file's signer, and says: %s",
                said->code == STATUS_UNAVAILABLE ? "cannot yet prove" : "has not proved",
                text_escape(span_str(said->text), text, sizeof(text)));
+    if (said->reason == REASON_CERTIFICATE_REQUIRED) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "it is too old to prove the application file's signer to an owner; the cluster "
+                   "needs release 0.5.0 or later");
+    }
     why->reason = said->reason;
     return ERR(DENIED);
 }
