@@ -54,7 +54,7 @@ jobs:
       - if: matrix.stage == 'mbedtls-4'
         run: apt-get install -y --no-install-recommends bzip2 curl
       - if: matrix.stage == 'mbedtls-4'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
