@@ -1209,6 +1209,30 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsGenerationMissing",instance="a"}', value: 1 }
 
+  - name: NovaKmsGenerationsDiffer
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x30"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20 0x9"
+      - series: 'nova_kms_rotation_generation{job="nova-kms",instance="a"}'
+        values: "0x1 1x7 2x20"
+      # It follows the first rotation after two minutes, and not the second.
+      - series: 'nova_kms_rotation_generation{job="nova-kms",instance="b"}'
+        values: "0x3 1x26"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsGenerationsDiffer"}', value: 1 }
+      - expr: 'ALERTS{alertname="NovaKmsGenerationsDiffer"}'
+        eval_time: 23m
+        exp_samples: []
+
   - name: NovaKmsGenerationDetached
     interval: 1m
     input_series:

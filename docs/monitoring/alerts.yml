@@ -501,6 +501,17 @@ groups:
           summary: "{{ $labels.instance }} lacks generation {{ $value }} of the master secret"
           description: "The entry on chain is a mistake or an attacker's, or its secret is lost. The node keeps serving. Compare the entry with your record of rotations."
           runbook: docs/operators/runbooks/generations.md#a-generation-is-missing
+      - alert: NovaKmsGenerationsDiffer
+        expr: >-
+          max by (job) (nova_kms_rotation_generation and nova_kms_serving == 1)
+          > min by (job) (nova_kms_rotation_generation and nova_kms_serving == 1)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The serving nodes of {{ $labels.job }} use different generations"
+          description: "The cluster may have forked, and both sides may accept writes. Restart no node, and run novakmsctl rotate --status."
+          runbook: docs/operators/runbooks/generations.md#a-node-is-on-another-branch
       - alert: NovaKmsGenerationDetached
         expr: nova_kms_rotation_detached_generation > 0
         for: 5m
