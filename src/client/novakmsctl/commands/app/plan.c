@@ -37,9 +37,9 @@ static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_d
         (void)fputs("# Set MEASUREMENT to that of the nodes' present version.\n", out);
     }
     if (needs_signer) {
-        (void)fputs(
-            "# The chain has two branches. Set SIGNER to the signer that the operator names.\n",
-            out);
+        (void)fputs("# The chain has two branches. Ask the operator for the newest real\n"
+                    "# generation's signer, and set SIGNER to it.\n",
+                    out);
     }
     const bool needs_origin =
         !needs_signer && deployment_is_paired(&doc->file.app_registry, &doc->file.kms_registry);
