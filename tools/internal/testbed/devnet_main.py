@@ -323,7 +323,7 @@ FAULTS: tuple[Command, ...] = (
                    "help": "relative to real time; 0 skips the missed blocks (%(default)s)"}),),
      lambda net, o: net.start_blocks(o.speed)),
     ("fork", "fork the generations: the operator skips one that an unreachable node holds, and rotates "
-     "(with --plain)", (), lambda net, o: people(net, o.command).fork()),
+     "(with --plain); it takes minutes, and only that node keeps the data", (), lambda net, o: people(net, o.command).fork()),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),
     ("remove-node", "stop a node, on the chain too, and forget it", (NODE,),
@@ -415,7 +415,7 @@ def parse(arguments: list[str]) -> Options:
     add_ready(command)
     command.set_defaults(do=there(lambda net, o: net.await_ready(o.ready_seconds)))
     for name, text, operands, act in FAULTS + OPERATIONS:
-        command = commands.add_parser(name, help=text)
+        command = commands.add_parser(name, help=text, description=text)
         for operand, settings in operands:
             command.add_argument(operand, **settings)
         is_fault = (name, text, operands, act) in FAULTS
