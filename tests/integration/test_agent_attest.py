@@ -23,7 +23,7 @@ import pytest
 
 import harness
 import plain_runtime
-from agent_process import Agent, fails, platform_request
+from agent_process import Agent, FrameConn, fails, platform_request
 from attestation_lib import CLIENT_ENVIRONMENT
 from aws_port import Port
 from harness import BUILD, DEADLINE_S, Node, frame_pb, parse_address, program
@@ -576,6 +576,26 @@ def test_large_requests_and_responses_cross_in_a_proxy(allowed: Enclave) -> None
     assert all(call.result().value == value for call in reads)
     for call in writes:
         call.result()
+
+
+def test_cancelled_calls_do_not_block_a_large_write(allowed: Enclave) -> None:
+    """Their requests and responses are still under way, although no call awaits them."""
+    allowed.proxy(8001, 1)
+    agent = allowed.start("--timeout=2m", ports=(8001,))
+    await_signature(agent)
+    value = os.urandom(1000000)
+    agent.call("Put", key=b"large", value=value)
+    entries = [{"key": bytes([letter]), "value": value} for letter in b"abcd"]
+    read = harness.messages("KmsService/Get")[0](key=b"large").SerializeToString()
+    write = harness.messages("KmsService/BatchPut")[0](entries=entries).SerializeToString()
+    with FrameConn(agent) as conn:
+        frames: list[bytes] = []
+        for method, request in [("Get", read)] * 100 + [("BatchPut", write)] * 4:
+            frame, number = conn.request_frame("KmsService/" + method, request)
+            frames += frame, conn.frame(frame_pb.FrameHeader(cancel={"call_id": number}))
+        conn.send(b"".join(frames))
+        conn.call("BatchPut", int(DEADLINE_S * 1000), entries=entries)
+    assert agent.call("Get", key=b"d").value == value
 
 
 @pytest.mark.parametrize("taken_count", [0, 3])

@@ -266,6 +266,10 @@ static void flush(struct rpc_channel *c) {
         free(call->packed);
         call->packed = NULL;
     }
+    if (c->queue != NULL && c->current != NULL &&
+        channel_link_is_blocked(c->current, c->queue->packed_len)) {
+        rpc_channel_reconnect(c);
+    }
 }
 
 /* ---- Starting calls ---- */
@@ -312,6 +316,7 @@ static void start(struct rpc_channel *c, struct channel_call *call, const Protob
     }
     channel_arm(c, end_of(call));
     want_link(c);
+    flush(c);
 }
 
 static void fail_now(struct rpc_channel *c, ProtobufCClosure closure, void *closure_data) {

@@ -81,6 +81,10 @@ struct channel_link {
     /* The size of the call in flight that exceeds the window, or 0. It followed no other call, so the server
      * reads all of it, and it need not delay later calls. */
     size_t oversized_bytes;
+    /* Through a relay, a cancelled call stays in the window, because its request or response may still be under way.
+     * The response to any call that was sent after the latest cancel shows that they have passed. */
+    size_t cancelled_bytes;
+    uint64_t cancelled_sequence; /* `sequence` at the latest such cancel, or 0. */
     unsigned in_flight_count;
     uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of unused slots. */
     struct channel_call *slots[RPC_CHANNEL_IN_FLIGHT_MAX];
@@ -167,6 +171,9 @@ void channel_back_off(struct rpc_channel *c);
 /* Takes ownership of wire's fields and creates c->current, which is not open yet. */
 RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire);
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len);
+/* Returns true if only cancelled calls leave no room for the request. No response is due that would free them, so the
+ * request needs a new connection. */
+bool channel_link_is_blocked(const struct channel_link *link, size_t packed_len);
 /* Checks a link before a call uses it: drains it if the server's binding has expired, closes it if
  * the server is no longer trusted, and pings it if it has been silent. */
 void channel_link_judge(struct channel_link *link, uint64_t now_ms);

@@ -37,14 +37,22 @@ static size_t window_bytes(const struct channel_link *link) {
     return link->channel->cfg.relay == NULL ? CHANNEL_WINDOW_BYTES : CHANNEL_RELAY_WINDOW_BYTES;
 }
 
-/* A cancelled call frees its share of the window even if its request is unsent, so the output is
+static bool fits_window(const struct channel_link *link, size_t packed_len) {
+    const size_t used = link->window_used_bytes - link->oversized_bytes + link->cancelled_bytes;
+    return (link->in_flight_count == 0 && link->cancelled_sequence == 0) ||
+           used + packed_len <= window_bytes(link);
+}
+
+bool channel_link_is_blocked(const struct channel_link *link, size_t packed_len) {
+    return link->in_flight_count == 0 && !fits_window(link, packed_len);
+}
+
+/* Without a relay, a cancelled call frees its share of the window even if its request is unsent, so the output is
  * checked as well. */
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len) {
     return link->is_open && !link->is_draining && link->doubted_at_ms == 0 &&
            !net_conn_is_closing(link->conn) && link->in_flight_count < RPC_CHANNEL_IN_FLIGHT_MAX &&
-           link->conn->output.len <= CHANNEL_WINDOW_BYTES &&
-           (link->in_flight_count == 0 ||
-            link->window_used_bytes - link->oversized_bytes + packed_len <= window_bytes(link));
+           link->conn->output.len <= CHANNEL_WINDOW_BYTES && fits_window(link, packed_len);
 }
 
 bool channel_link_send(struct channel_link *link, struct channel_call *call,
@@ -97,6 +105,10 @@ void channel_link_forget(struct channel_link *link, struct channel_call *call, b
     link->free_slots[link->in_flight_count] = slot;
     link->window_used_bytes -= call->packed_len;
     link->oversized_bytes -= call->packed_len > window_bytes(link) ? call->packed_len : 0;
+    if (is_told && link->channel->cfg.relay != NULL) {
+        link->cancelled_bytes += call->packed_len;
+        link->cancelled_sequence = link->sequence;
+    }
     if (is_told) {
         novakms_v1_FrameHeader header;
         frame_set_cancel(&header, call->wire_id);
@@ -397,6 +409,10 @@ static void on_response(struct channel_link *link, const struct frame *frame) {
     c->last_failure.code = STATUS_OK;
     if (call == NULL) {
         return; /* The call ended before its response arrived. */
+    }
+    if (call->wire_id >> 8 > link->cancelled_sequence) {
+        link->cancelled_bytes = 0;
+        link->cancelled_sequence = 0;
     }
     measure(link, call->sent_at_ms, false);
     channel_link_forget(link, call, false);
