@@ -161,6 +161,7 @@ def test_two_rotations_at_once_and_a_reorganization(owner: Owner) -> None:
     owner.chain.thaw()
     again = owner.await_state("reappend", number)
     assert again["transaction"] == ready["transaction"]
-    assert "must be appended again" in owner.ctl("rotate", "--status").stdout
+    shown = owner.ctl("rotate", "--status").stdout
+    assert "must be appended again" in shown and f"Its hash is {ready['pending']['hash']}" in shown
     owner.send(again)
     assert owner.await_state("idle", number)["generation"] == number + 1

@@ -252,6 +252,13 @@ static void show_reappend(FILE *out, const struct ctl_rotation *state) {
         (void)fprintf(out,
                       "First, a placeholder that nodes ignore must fill position %" PRIu32 ".\n",
                       state->entry.number);
+    } else {
+        char hash[WORD_TEXT_BYTES];
+        (void)fprintf(out,
+                      "Its hash is %s.\n"
+                      "Send nothing unless your record of rotations has that hash: it may be an "
+                      "attacker's.\n",
+                      word_text(state->entry.hash, hash));
     }
     show_transaction(out, state);
 }
