@@ -1253,6 +1253,26 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsGenerationDetached",instance="a"}', value: 1 }
 
+  - name: NovaKmsGenerationOffChain
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_off_chain_generation{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_off_chain_generation{job="nova-kms",instance="b"}'
+        values: "0x20"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsGenerationOffChain",instance="a"}', value: 1 }
+
   - name: NovaKmsGenerationsUnreadable
     interval: 1m
     input_series:

@@ -521,6 +521,16 @@ groups:
           summary: "Generation {{ $value }} is in use on {{ $labels.instance }}, but cannot be recovered"
           description: "The chain and the newest shares would not bring it back. If all nodes stop, its keys may be lost."
           runbook: docs/operators/runbooks/generations.md#a-generation-is-detached
+      # A skipped generation stays detached, so the alert above may be silenced for good.
+      - alert: NovaKmsGenerationOffChain
+        expr: nova_kms_rotation_off_chain_generation > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Generation {{ $value }} is in use on {{ $labels.instance }}, but its entry has left the chain"
+          description: "No recovery would bring it back. If its hash is in your record of rotations, the owner appends it again at once."
+          runbook: docs/operators/runbooks/generations.md#a-generation-is-detached
       - alert: NovaKmsRotationStalled
         expr: nova_kms_rotation_pending_generation > 0
         for: 3d

@@ -354,8 +354,10 @@ def test_an_entry_counts_once_confirmed_and_survives_a_reorganization(cluster: C
     chain.thaw()
     await_rotation(cluster.nodes, generation=4, entries=3, detached=4)
     assert "nova_kms_rotation_detached_generation 4\n" in first.metrics()
+    assert "nova_kms_rotation_off_chain_generation 4\n" in first.metrics()
     append(chain, entry)
     await_rotation(cluster.nodes, generation=4, entries=4, detached=None)
+    assert "nova_kms_rotation_off_chain_generation 0\n" in first.metrics()
 
 
 def test_a_joiner_serves_with_all_generations(cluster: Cluster) -> None:

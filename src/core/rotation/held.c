@@ -160,6 +160,15 @@ uint32_t rotation_first_detached(const struct rotation *r) {
     return detached;
 }
 
+uint32_t rotation_first_off_chain(const struct rotation *r) {
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        if (r->own.held[i].is_used && !rotation_is_on_chain(r, &r->own.held[i].entry)) {
+            return r->own.held[i].entry.number;
+        }
+    }
+    return 0;
+}
+
 bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                       struct generation_list *out) {
     const uint8_t *next = hash;

@@ -209,6 +209,8 @@ uint32_t rotation_first_missing(const struct rotation *r);
 /* Returns a generation in use that the newest secret and the chain would not bring back, or 0. That happens
  * after a reorganization of confirmed blocks, or if the owner skipped a generation that a node still had. */
 uint32_t rotation_first_detached(const struct rotation *r);
+/* Returns the lowest generation in use whose entry the chain lacks, or 0. It is also detached. */
+uint32_t rotation_first_off_chain(const struct rotation *r);
 /* Writes the entries from the root's child up to the held generation with that hash; none for the root.
  * Returns false if the node does not hold it. */
 bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],

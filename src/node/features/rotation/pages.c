@@ -71,6 +71,9 @@ void http_write_rotation(const struct feature_report *report, struct http_text *
         { "rotation_detached_generation", "gauge",
           "The lowest generation in use that a recovery would not bring back; 0 if there is none.",
           view.detached },
+        { "rotation_off_chain_generation", "gauge",
+          "The lowest generation in use whose entry has left the chain; 0 if there is none.",
+          view.off_chain },
         { "rotation_contract_unreadable", "gauge",
           "Whether the last read of KMSGenerations failed.", view.failure.text[0] != '\0' },
     };

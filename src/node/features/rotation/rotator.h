@@ -85,9 +85,10 @@ struct rotator_view {
     uint8_t newest_hash[KEYS_HASH_BYTES];
     uint8_t pin[KEYS_HASH_BYTES];
     uint32_t entry_count;
-    uint32_t missing;  /* The lowest. */
-    uint32_t detached; /* The lowest. */
-    uint32_t pending;  /* The fields up to `progress` describe it. */
+    uint32_t missing;   /* The lowest. */
+    uint32_t detached;  /* The lowest. */
+    uint32_t off_chain; /* The lowest in use whose entry the chain lacks. */
+    uint32_t pending;   /* The fields up to `progress` describe it. */
     bool is_ready;
     bool is_on_chain;
     struct rotation_progress progress;

@@ -99,6 +99,7 @@ void rotator_view(struct rotator *self, struct rotator_view *out) {
         out->entry_count = (uint32_t)r->chain.count;
         out->missing = rotation_first_missing(r);
         out->detached = rotation_first_detached(r);
+        out->off_chain = rotation_first_off_chain(r);
         keys_rotation_unlock(self->cfg.shared->keys, r);
     }
     (void)pthread_mutex_unlock(&self->mutex);

@@ -283,6 +283,7 @@ static void test_reorganization_drops_nothing(void **state) {
     rotation_note_chain(&a.r, &chain);
     assert_int_equal(rotation_newest(&a.r), 1);
     assert_int_equal(rotation_first_detached(&a.r), 1);
+    assert_int_equal(rotation_first_off_chain(&a.r), 1);
     assert_err(rotation_prepare(&a.r, 1, secrets[2], &why), INVALID);
     rotation_note_chain(&b.r, &chain);
     ask(&b, &a);
@@ -317,6 +318,7 @@ static void test_skipped_generation_returns(void **state) {
     assert_non_null(rotation_hash(&b.r, 1));
     assert_int_equal(rotation_newest(&b.r), 2);
     assert_int_equal(rotation_first_detached(&b.r), 1);
+    assert_int_equal(rotation_first_off_chain(&b.r), 0);
 }
 
 static void append_child(size_t secret, size_t parent) {

@@ -59,8 +59,7 @@ static const struct {
                          "A skipped generation stays detached, and the nodes cannot tell who "
                          "still has its shares. Once a threshold of custodians has confirmed that "
                          "they keep them, add --ignore generation-detached. An entry that leaves "
-                         "the "
-                         "chain is then still reported, as generation-off-chain.",
+                         "the chain is then still reported, as generation-off-chain.",
                          "rotate --status" },
     [TOPIC_GENERATIONS_UNREADABLE] = { "These nodes cannot read KMSGenerations.",
                                        "Check the chain's servers, and the address in the build.",
