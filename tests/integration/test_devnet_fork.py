@@ -7,7 +7,7 @@ from typing import Any
 
 from scenario import await_state, await_status, devnet, members, plain_devnet, status
 from devnet_custody import GIVERS
-from devnet_people import GIVE, OWNER, People
+from devnet_people import BACKUP_KEY, GIVE, OWNER, People
 
 FORKED = "cluster has forked"
 # Only these waits are shortened: with their defaults, the test would mostly sleep.
@@ -31,6 +31,32 @@ def assert_no_rotation(people: People) -> None:
         done = people.attempt("rotate --yes" + options + OWNER)
         assert done.returncode == 1 and FORKED in done.stderr, done
     assert rotation(people)["pending"] is None
+
+
+def assert_backup_keeps_other_branch(people: People, urls: list[str], hashes: list[str]) -> None:
+    """The devnet's branches have different histories, so the other branch's file is made by editing a
+    header."""
+    take = f"backup cron.backup --json --server {urls[0]},{urls[2]}" + BACKUP_KEY
+    people.ctl(f"backup cron.backup --server {urls[0]}" + BACKUP_KEY)
+    assert json.loads(people.ctl(take))["kept"] is None
+    home = people.home("operator")
+    ours, theirs = (bytes.fromhex(hashes[index].removeprefix("0x")) for index in (0, 2))
+    other = (home / "cron.backup").read_bytes().replace(ours, theirs, 1)
+    assert theirs in other
+    (home / "cron.backup").write_bytes(other)
+    assert json.loads(people.ctl(take))["kept"] == "cron.backup.kept-1"
+    assert (home / "cron.backup.kept-1").read_bytes() == other
+
+
+def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
+    people.ctl(f"backup c --unproven --server {urls[2]}" + BACKUP_KEY)
+    restore, request = "restore c.unproven --app-id 2", people.home("operator") / "c.request"
+    for options in " --yes" + OWNER, f" --request c.request --server {urls[2]},{urls[0]}":
+        done = people.attempt(restore + options)
+        assert done.returncode == 1 and FORKED in done.stderr and "--server" in done.stderr, done
+    assert not request.exists()
+    people.ctl(f"{restore} --request c.request --server {urls[0]},{urls[1]}")
+    assert request.exists()
 
 
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
@@ -59,6 +85,9 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         assert "has accepted the shares" in said[-1] and "is back" not in said[-1]
         await_status("it is detached", lambda page: page["rotation"]["detached"] == 1, *nodes[:2])
         assert_no_rotation(people)
+        urls = [net.node(name)["url"] for name in "123"]
+        assert_restore_needs_a_branch(people, urls)
+        assert_backup_keeps_other_branch(people, urls, hashes)
 
         # The commands that doctor prints run as they are.
         save = fork["commands"][0]["command"]
@@ -67,6 +96,11 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         old = net.node("3")
         recover = f"recover --gone {net.instance_id(old)}" + code
         net.kill(old)
+        # A node that is down does not prevent a restore, but it may be on the other branch.
+        people.nodes = [node for node in people.nodes if node["name"] != old["name"]]
+        done = people.attempt("restore c.unproven --app-id 2 --request later.request")
+        assert done.returncode == 0 and "a fork cannot be ruled out" in done.stderr, done
+        people.nodes.append(old)
         net.start(old)
         people.register(recover, [old])
         people.follow(recover, "done", {"instance-unreachable": people.send})

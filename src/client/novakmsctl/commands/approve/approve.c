@@ -38,8 +38,9 @@ static const struct {
     [APPROVAL_OF_CODE] = { "MEASUREMENT", "approve", "approval", NULL,
                            "This code will get every key of the cluster. Approve it?" },
     [APPROVAL_OF_BACKUP] = { "--backup", "backup", "acceptance",
-                             "Accept only a hash that was recorded before the rotation, and that "
-                             "you have from a source other than the requester. Whoever has the "
+                             "Accept only a hash that was recorded before the rotation, or by a "
+                             "custodian who took the backup from an attested node, and that you "
+                             "have from a source other than the requester. Whoever has the "
                              "retired generation can forge a backup, including its date.",
                              "This backup can replace keys and data of every application. Accept "
                              "it?" },

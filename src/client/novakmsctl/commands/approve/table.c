@@ -10,7 +10,8 @@ static const struct cli_option options[] = {
       "Withdraw your approval of MEASUREMENT." },
     { "backup", "HASH", NULL, 0, cli_parse_text, CTL_FIELD(approve.backup), "0x and 64 hex digits",
       "Instead of approving code, let the backup with this hash be restored. Take HASH from a "
-      "record made before the rotation, not from the requester." },
+      "record made before the rotation, or from a custodian who took the backup, not from the "
+      "requester." },
     { "final-generation", "HASH", NULL, 0, cli_parse_text, CTL_FIELD(approve.final_generation),
       "0x and 64 hex digits",
       "Instead of approving code, void the entries that follow this generation in a full "

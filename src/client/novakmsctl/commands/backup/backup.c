@@ -14,6 +14,7 @@
 #include "novakmsctl/commands/backup/backup_check.h"
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/backup_pipeline.h"
+#include "novakmsctl/commands/backup/branches.h"
 #include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
@@ -444,10 +445,23 @@ static enum ctl_exit print_json(const char *path, const struct backup_file *file
                   (json_int_t)summary->generation, "hash", hash));
 }
 
+/* The headers do not tell a rotation from a fork, whose branches may have the same history. A file of the new
+ * file's generation is of its branch, so the nodes are asked only when the generation changes. */
+static bool may_be_of_other_branch(const struct taking *t) {
+    const struct ctl_destination *to = &t->to;
+    return to->old.len > 0 &&
+           !generation_hash_equal(to->old.header.secret_hash, to->part.header.secret_hash) &&
+           ctl_branches_ask(t->taker.o, t->taker.client) != CTL_BRANCHES_ONE;
+}
+
 static void warn_of_result(const struct taking *t) {
     const struct ctl_destination *to = &t->to;
     bool is_comparable = is_proven(&to->part.header) && is_proven(&to->old.header);
-    if (to->kept[0] != '\0') {
+    if (to->kept[0] != '\0' && to->is_forked) {
+        ctl_warn("the previous file is kept as %s: the cluster may have forked, and a backup has "
+                 "only one branch's data. See docs/operators/runbooks/generations.md.",
+                 to->kept);
+    } else if (to->kept[0] != '\0') {
         ctl_warn("the previous file is kept as %s: %s.", to->kept,
                  is_comparable ? "it is from another history of the cluster's data"
                                : "it may hold data that the new file lacks");
@@ -468,6 +482,7 @@ static enum ctl_exit publish(struct taking *t) {
     struct status why = { 0 };
     bool is_superseded =
         file->header.version == BACKUP_VERSION_1 && !o->backup.unproven && has_node_written_old(t);
+    t->to.is_forked = may_be_of_other_branch(t);
     struct backup_hash hash = { 0 };
     char shown[HASH_TEXT_BYTES];
     struct rc rc = backup_file_hash(file, &hash, &why);

@@ -184,7 +184,7 @@ static bool is_same_history(const struct ctl_destination *d, const struct backup
 static bool supersedes(const struct ctl_destination *d, const struct backup_header *later,
                        const struct backup_header *earlier) {
     return is_same_history(d, later, earlier) && backup_history_is_known(later->history) &&
-           !later->is_unproven && !earlier->is_unproven;
+           !later->is_unproven && !earlier->is_unproven && !d->is_forked;
 }
 
 static RC check_secret(const struct ctl_destination *d, const struct backup_header *header,

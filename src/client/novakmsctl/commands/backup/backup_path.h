@@ -26,6 +26,7 @@ struct ctl_destination {
     bool is_device;   /* The backup is not known to be stored anywhere, as with /dev/null. */
     int stream_fd;    /* If is_stream. */
     bool is_part_odd; /* PATH.part holds something that is not a backup. */
+    bool is_forked;   /* The old file may be of another branch. The caller sets it. */
     /* The new name of the old file; empty if it was not kept. */
     char kept[BACKUP_ASIDE_PATH_BYTES];
     /* The hashes of the generations of the cluster's master secret. The caller sets them from the node's

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
- * a node from its last part to its first. The node keeps track of the progress. A full
- * restore may have several files; the cluster serves after the last. */
+/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to a node, last part
+ * first. The node tracks the progress. A full restore may have several files; the cluster serves after the last. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "formats/backup_file.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/commands/backup/backup_path.h"
+#include "novakmsctl/commands/backup/branches.h"
 #include "novakmsctl/commands/backup/restore_summary.h"
 #include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/chain.h"
@@ -671,6 +671,7 @@ static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
         CTL_TRY(add_file(files, o, client));
     }
     CTL_TRY(for_each(files, begin_claim));
+    CTL_TRY(ctl_check_restore_branch(o, client));
     CTL_TRY(for_each(files, show));
     if (o->app_id != 0) {
         return CTL_DONE;
