@@ -130,7 +130,15 @@ class Intruder(Hostile):
             return conn.call("PeerService/" + method, state=self.state(), **fields)
 
     def fetch(self, number: int, wanted: bytes) -> Any:
-        return self.call(number, "FetchMasterSecret", wanted_hash=wanted, nonce=bytes(32))
+        """Like a joiner, it first waits until its registration is confirmed."""
+        def attempt() -> list[Any]:
+            try:
+                return [self.call(number, "FetchMasterSecret", wanted_hash=wanted, nonce=bytes(32))]
+            except harness.CallError as error:
+                if "was registered less than" not in error.message:
+                    raise
+            return []
+        return harness.eventually("the registration is confirmed", attempt, every_s=0.3)[0]
 
     def offer(self, secret: bytes) -> None:
         """From now on hands this secret to the cluster's nodes."""
