@@ -105,7 +105,8 @@ def test_the_costs_of_attestation_are_reported():
         capture_output=True, text=True, timeout=500, check=False)
     assert done.returncode in (0, 1) and done.stdout, done.stderr
     figures = json.loads(done.stdout)
-    for name in "start_s_max", "replicas_s", "calls_cpu_ratio", "flood_p99_ratio":
+    for name in ("start_s_max", "replicas_s", "calls_cpu_ratio", "flood_p99_ratio",
+                 "apart_flood_p99_ratio"):
         assert figures[name] > 0
 
 
