@@ -323,7 +323,8 @@ FAULTS: tuple[Command, ...] = (
                    "help": "relative to real time; 0 skips the missed blocks (%(default)s)"}),),
      lambda net, o: net.start_blocks(o.speed)),
     ("fork", "fork the generations: the operator skips one that an unreachable node holds, and rotates "
-     "(with --plain); it takes minutes, and only that node keeps the data", (), lambda net, o: people(net, o.command).fork()),
+     "(with --plain); it takes minutes, and only that node keeps the data", (),
+     lambda net, o: people(net, o.command).fork()),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),
     ("remove-node", "stop a node, on the chain too, and forget it", (NODE,),
