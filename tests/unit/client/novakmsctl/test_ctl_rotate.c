@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The step that novakmsctl rotate takes when nodes disagree, lag, or send malformed responses. */
 #include "novakmsctl/commands/rotate/rotate_show.h"
-#include "novakmsctl/commands/rotate/rotate_state.h"
+#include "novakmsctl/trust/rotate_state.h"
 #include "test.h"
 
 #define NODE_COUNT 2

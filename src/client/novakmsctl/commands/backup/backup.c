@@ -14,10 +14,10 @@
 #include "novakmsctl/commands/backup/backup_check.h"
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/backup_pipeline.h"
-#include "novakmsctl/commands/backup/branches.h"
 #include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
+#include "novakmsctl/trust/branches.h"
 
 #define PASS_S 86400u
 #define HASH_TEXT_BYTES (2 + HEX_TEXT_BYTES(BACKUP_HASH_BYTES))

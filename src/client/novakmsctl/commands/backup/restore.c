@@ -14,12 +14,12 @@
 #include "formats/backup_file.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/commands/backup/backup_path.h"
-#include "novakmsctl/commands/backup/branches.h"
 #include "novakmsctl/commands/backup/restore_summary.h"
 #include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/branches.h"
 
 #define DAY_S 86400u
 #define RESTORE_ID_BYTES 16

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rotate command, with which KMSRegistry's owner rotates the master secret
  * (docs/operators/rotation.md). It keeps no state: each step follows from what the nodes report
- * (rotate_state.h), so it can be interrupted and repeated at any time. One thread. */
+ * (trust/rotate_state.h), so it can be interrupted and repeated at any time. One thread. */
 #pragma once
 
 #include "novakmsctl/trust/nodes.h"

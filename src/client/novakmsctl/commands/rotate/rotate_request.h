@@ -6,7 +6,7 @@
  * text to sign with another program, and *code is the exit code. */
 #pragma once
 
-#include "novakmsctl/commands/rotate/rotate_state.h"
+#include "novakmsctl/trust/rotate_state.h"
 
 /* Prepares the generation of an IDLE state. */
 bool ctl_rotation_prepare(const struct ctl_options *o, struct ctl_nodes *nodes,

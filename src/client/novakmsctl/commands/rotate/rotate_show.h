@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "novakmsctl/commands/rotate/rotate_state.h"
+#include "novakmsctl/trust/rotate_state.h"
 
 /* Writes where the rotation stands, and who must do what next. */
 void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates the responses to GetRotation, and decides the next step of a rotation (rotate_state.h). */
-#include "novakmsctl/commands/rotate/rotate_state.h"
+#include "novakmsctl/trust/rotate_state.h"
 
 #include <string.h>
 

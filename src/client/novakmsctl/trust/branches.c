@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks each node that a client may call for its generations (branches.h). */
-#include "novakmsctl/commands/backup/branches.h"
+#include "novakmsctl/trust/branches.h"
 
 #include "libnovakms/call/raw.h"
-#include "novakmsctl/commands/rotate/rotate_state.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/rotate_state.h"
 
 #define WAIT_DEFAULT_MS 2000u
 
