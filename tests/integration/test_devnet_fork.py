@@ -7,6 +7,7 @@ from typing import Any
 
 from scenario import await_state, await_status, devnet, members, plain_devnet, status
 from devnet_custody import GIVERS
+from devnet_example import create_app, declare_keys
 from devnet_people import BACKUP_KEY, GIVE, OWNER, People
 
 FORKED = "cluster has forked"
@@ -59,10 +60,28 @@ def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
     assert request.exists()
 
 
+def assert_changes_warn(people: People, urls: list[str]) -> None:
+    """A change must not pass for one of the whole cluster."""
+    def warns(command: str, servers: list[str]) -> bool:
+        line = f"novakmsctl {command} --app-id 2 --server {','.join(servers)}" + OWNER
+        return FORKED in people.develop(line + " 2>&1")
+
+    for command in ("secret set TOKEN 1", "secret delete TOKEN",
+                    "key create k --type p256 --generation 0", "key disable k --version 1",
+                    "key enable k --version 1"):
+        assert not warns(command, urls[:2]), command
+        assert warns(command, [urls[0], urls[2]]), command
+    assert not warns("secret list", [urls[0], urls[2]])
+
+
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
     with plain_devnet(tmp_path, *(word for setting in SETTINGS for word in ("--set", setting))) as net:
+        people = People(net, pause_s=0.3)
+        people.save_origin()
+        declare_keys(people)
+        create_app(people)
         devnet(net, "fork")
-        people, nodes = People(net, pause_s=0.3), members(net)
+        people, nodes = People(net, pause_s=0.3), members(net)  # The fork has replaced two nodes.
         code = " --measurement " + people.measurement()
         await_status("it has read entry 2", lambda page: page["rotation"]["missing"] == 2, nodes[2])
         hashes = [status(node)["rotation"]["generation_hash"] for node in nodes]
@@ -88,6 +107,7 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         urls = [net.node(name)["url"] for name in "123"]
         assert_restore_needs_a_branch(people, urls)
         assert_backup_keeps_other_branch(people, urls, hashes)
+        assert_changes_warn(people, urls)
 
         # The commands that doctor prints run as they are.
         save = fork["commands"][0]["command"]

@@ -8,6 +8,7 @@
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/authorize.h"
+#include "novakmsctl/trust/branches.h"
 #include "novakmsctl/trust/connect.h"
 #include "novakmsctl/trust/nodes.h"
 
@@ -60,6 +61,10 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
     if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));
+    }
+    /* Only now, so that the check never delays a disable. */
+    if (exit == CTL_DONE && o->command->changes_keys) {
+        ctl_warn_of_branches(o, client);
     }
     return exit;
 }

@@ -70,3 +70,11 @@ enum ctl_exit ctl_check_restore_branch(const struct ctl_options *o, const struct
     }
     return CTL_DONE;
 }
+
+void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client) {
+    if (ctl_branches_ask(o, client) == CTL_BRANCHES_SEVERAL) {
+        ctl_warn("warning: the cluster has forked, so a change reaches only one branch. Choose the "
+                 "branch with --server, and disable a key on each; see `novakmsctl rotate "
+                 "--status` and docs/operators/runbooks/generations.md.");
+    }
+}

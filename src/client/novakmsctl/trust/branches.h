@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds out whether it matters which node a backup or a restore reaches: in a fork, each branch has its own
- * data. One thread. */
+/* Finds out whether it matters which node a command reaches: in a fork, each branch has its own data.
+ * One thread. */
 #pragma once
 
 #include "novakmsctl/common/options.h"
@@ -17,3 +17,5 @@ enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct nov
 /* Refuses a selective restore that could reach several branches: prints how to proceed, and returns the exit code.
  * Warns if that is unknown. A full restore is not checked, because nodes that serve refuse it. */
 enum ctl_exit ctl_check_restore_branch(const struct ctl_options *o, const struct novakms *client);
+/* Warns if the client may call nodes of several branches, because a change then reaches only one. */
+void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client);
