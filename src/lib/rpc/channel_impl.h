@@ -82,6 +82,7 @@ struct channel_link {
      * reads all of it, and it need not delay later calls. */
     size_t oversized_bytes;
     /* Through a relay, a cancelled call stays in the window, because its request or response may still be under way.
+     * Its framing counts too, because nothing else limits the number of such calls.
      * The response to any call that was sent after the latest cancel shows that they have passed. */
     size_t cancelled_bytes;
     uint64_t cancelled_sequence; /* `sequence` at the latest such cancel, or 0. */

@@ -106,7 +106,7 @@ void channel_link_forget(struct channel_link *link, struct channel_call *call, b
     link->window_used_bytes -= call->packed_len;
     link->oversized_bytes -= call->packed_len > window_bytes(link) ? call->packed_len : 0;
     if (is_told && link->channel->cfg.relay != NULL) {
-        link->cancelled_bytes += call->packed_len;
+        link->cancelled_bytes += call->packed_len + FRAME_OVERHEAD_MAX;
         link->cancelled_sequence = link->sequence;
     }
     if (is_told) {
