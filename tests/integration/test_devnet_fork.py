@@ -50,7 +50,9 @@ def assert_backup_keeps_other_branch(people: People, urls: list[str], hashes: li
 
 
 def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
-    people.ctl(f"backup c --unproven --server {urls[2]}" + BACKUP_KEY)
+    take = f"backup c --unproven --server {urls[2]}" + BACKUP_KEY
+    assert "you have no anchor" in people.ctl(take + " 2>&1")
+    assert "you have no anchor" not in people.ctl(f"{take} --measurement {people.measurement()} 2>&1")
     restore, request = "restore c.unproven --app-id 2", people.home("operator") / "c.request"
     for options in " --yes" + OWNER, f" --request c.request --server {urls[2]},{urls[0]}":
         done = people.attempt(restore + options)
@@ -66,12 +68,18 @@ def assert_changes_warn(people: People, urls: list[str]) -> None:
         line = f"novakmsctl {command} --app-id 2 --server {','.join(servers)}" + OWNER
         return FORKED in people.develop(line + " 2>&1")
 
-    for command in ("secret set TOKEN 1", "secret delete TOKEN",
-                    "key create k --type p256 --generation 0", "key disable k --version 1",
-                    "key enable k --version 1"):
+    for command in ("secret delete TOKEN", "key create k --type p256 --generation 0",
+                    "key disable k --version 1", "key enable k --version 1"):
         assert not warns(command, urls[:2]), command
         assert warns(command, [urls[0], urls[2]]), command
     assert not warns("secret list", [urls[0], urls[2]])
+
+    assert not warns("secret set TOKEN 1", urls[:2])
+    refused = people.develop(f"novakmsctl secret set OTHER 1 --server {urls[0]},{urls[2]}{OWNER} 2>&1"
+                             " || echo status $?")
+    assert FORKED in refused and refused.endswith("status 1\n"), refused
+    for url in urls[:2]:
+        assert "OTHER" not in people.develop(f"novakmsctl secret list --server {url}" + OWNER)
 
 
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
@@ -120,6 +128,8 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         people.nodes = [node for node in people.nodes if node["name"] != old["name"]]
         done = people.attempt("restore c.unproven --app-id 2 --request later.request")
         assert done.returncode == 0 and "a fork cannot be ruled out" in done.stderr, done
+        disable = "novakmsctl key disable k --version 1 --app-id 2" + OWNER + " 2>&1"
+        assert "a fork cannot be ruled out" in people.develop(disable)
         people.nodes.append(old)
         net.start(old)
         people.register(recover, [old])

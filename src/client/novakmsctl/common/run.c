@@ -62,8 +62,8 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));
     }
-    /* Only now, so that the check never delays a disable. */
-    if (exit == CTL_DONE && o->command->changes_keys) {
+    if (o->command->changes_keys && (exit == CTL_DONE || exit == CTL_CONDITION_FAILED)) {
+        exit = ctl_finish(exit); /* A silent node must delay neither a disable nor its result. */
         ctl_warn_of_branches(o, client);
     }
     return exit;

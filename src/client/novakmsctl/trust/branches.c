@@ -32,6 +32,15 @@ static bool may_hide_branch(const struct ctl_nodes *nodes) {
     return has_silent && has_other;
 }
 
+static bool has_node_without_rotation(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (nodes->at[i].rotation.code == NOVAKMS_UNIMPLEMENTED) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct novakms *client) {
     if (client_server_count(client) < 2) {
         return CTL_BRANCHES_ONE;
@@ -46,8 +55,7 @@ enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct nov
     ctl_nodes_ask_rotation(&nodes);
     struct ctl_rotation state;
     if (!ctl_rotation_judge(&nodes, &state)) {
-        /* The client has reached a node, so a timeout means that the link is too slow to tell. */
-        return ctl_nodes_are_late(&nodes) ? CTL_BRANCHES_UNKNOWN : CTL_BRANCHES_ONE;
+        return has_node_without_rotation(&nodes) ? CTL_BRANCHES_ONE : CTL_BRANCHES_UNKNOWN;
     }
     if (state.is_forked) {
         return CTL_BRANCHES_SEVERAL;
@@ -55,26 +63,33 @@ enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct nov
     return may_hide_branch(&nodes) ? CTL_BRANCHES_UNKNOWN : CTL_BRANCHES_ONE;
 }
 
-enum ctl_exit ctl_check_restore_branch(const struct ctl_options *o, const struct novakms *client) {
-    const enum ctl_branches found = o->app_id == 0 ? CTL_BRANCHES_ONE : ctl_branches_ask(o, client);
+static void warn_of_silence(void) {
+    ctl_warn("warning: some nodes did not respond, so a fork cannot be ruled out. In a fork, a "
+             "change reaches only one branch: choose it with --server. See `novakmsctl rotate "
+             "--status`.");
+}
+
+enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, const struct novakms *client) {
+    const enum ctl_branches found = ctl_branches_ask(o, client);
     if (found == CTL_BRANCHES_SEVERAL) {
-        ctl_complain("the cluster has forked, and only one branch would get the keys: nothing was "
-                     "restored. Name a node of the branch that stays with --server; see "
+        ctl_complain("the cluster has forked, and the data could reach the wrong branch: nothing "
+                     "was sent. Name a node of the branch that stays with --server; see "
                      "`novakmsctl rotate --status` and docs/operators/runbooks/generations.md.");
         return CTL_OTHER;
     }
     if (found == CTL_BRANCHES_UNKNOWN) {
-        ctl_warn("warning: some nodes did not respond, so a fork cannot be ruled out. In a fork, "
-                 "only one branch gets the keys: choose it with --server. See `novakmsctl rotate "
-                 "--status`.");
+        warn_of_silence();
     }
     return CTL_DONE;
 }
 
 void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client) {
-    if (ctl_branches_ask(o, client) == CTL_BRANCHES_SEVERAL) {
+    const enum ctl_branches found = ctl_branches_ask(o, client);
+    if (found == CTL_BRANCHES_SEVERAL) {
         ctl_warn("warning: the cluster has forked, so a change reaches only one branch. Choose the "
                  "branch with --server, and disable a key on each; see `novakmsctl rotate "
                  "--status` and docs/operators/runbooks/generations.md.");
+    } else if (found == CTL_BRANCHES_UNKNOWN) {
+        warn_of_silence();
     }
 }

@@ -14,8 +14,8 @@ enum ctl_branches {
 /* Compares the nodes that the client may call, as `rotate --status` does. Call it after a call of the client has
  * succeeded. Nodes that cannot rotate do not count. Nodes have --timeout to respond, or 2 seconds by default. */
 enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct novakms *client);
-/* Refuses a selective restore that could reach several branches: prints how to proceed, and returns the exit code.
- * Warns if that is unknown. A full restore is not checked, because nodes that serve refuse it. */
-enum ctl_exit ctl_check_restore_branch(const struct ctl_options *o, const struct novakms *client);
-/* Warns if the client may call nodes of several branches, because a change then reaches only one. */
+/* For a command that is about to send data. Refuses if the client may call nodes of several branches: prints how to
+ * proceed, and returns the exit code. Warns if that is unknown. */
+enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, const struct novakms *client);
+/* For a change that has been made. Warns in both cases. */
 void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client);

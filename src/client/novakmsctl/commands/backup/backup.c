@@ -18,6 +18,7 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/trust/branches.h"
+#include "novakmsctl/trust/trust.h"
 
 #define PASS_S 86400u
 #define HASH_TEXT_BYTES (2 + HEX_TEXT_BYTES(BACKUP_HASH_BYTES))
@@ -572,6 +573,9 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
         ctl_complain(
             "--check and --unproven exclude each other; give --check the file's full name.");
         return CTL_USAGE;
+    }
+    if (o->backup.unproven) {
+        ctl_trust_warn(o); /* Custodians may be asked to accept this file by its hash. */
     }
     struct taking *t = calloc(1, sizeof(*t));
     if (t == NULL) {

@@ -671,7 +671,7 @@ static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
         CTL_TRY(add_file(files, o, client));
     }
     CTL_TRY(for_each(files, begin_claim));
-    CTL_TRY(ctl_check_restore_branch(o, client));
+    CTL_TRY(o->app_id != 0 ? ctl_require_one_branch(o, client) : CTL_DONE);
     CTL_TRY(for_each(files, show));
     if (o->app_id != 0) {
         return CTL_DONE;

@@ -15,6 +15,7 @@
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
+#include "novakmsctl/trust/branches.h"
 #include "novakmsctl/trust/recognize.h"
 #include "registry/deployment.h"
 #include "wire/frame.h"
@@ -380,9 +381,6 @@ static enum ctl_exit print_outcome(const struct ctl_options *o, struct span name
 /* Reports every name. A secret that a later request has changed does not stop the others. */
 static enum ctl_exit send_all(struct batch *batch, send_fn send) {
     enum ctl_exit code = CTL_DONE;
-    if (!ctl_owner_sign(&batch->owner, &code)) {
-        return code;
-    }
     for (size_t i = 0; i < batch->count; i++) {
         const char *word = "unchanged";
         struct novakms_result *result = NULL;
@@ -408,6 +406,11 @@ enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client
     }
     CTL_TRY(read_values(batch, o) ? salt_values(batch, o) : CTL_USAGE);
     CTL_TRY(require_pin(o, client));
+    enum ctl_exit code = CTL_DONE;
+    if (!ctl_owner_sign(&batch->owner, &code)) {
+        return code;
+    }
+    CTL_TRY(ctl_require_one_branch(o, client)); /* One branch may be an attacker's. */
     return send_all(batch, send_set);
 }
 
@@ -423,7 +426,8 @@ enum ctl_exit ctl_secret_delete(const struct ctl_options *o, struct novakms *cli
             return CTL_USAGE;
         }
     }
-    return send_all(batch, send_delete);
+    enum ctl_exit code = CTL_DONE;
+    return ctl_owner_sign(&batch->owner, &code) ? send_all(batch, send_delete) : code;
 }
 
 /* ---- Listing ---- */

@@ -60,7 +60,6 @@ static const struct ctl_command commands[] = {
         .example = "secret set --env-file .env --app-id 7 --identity owner.key",
         .options = secret_set_options,
         .option_sets = CTL_CALLER_OPTIONS,
-        .changes_keys = true,
         .has_secret_operand = true,
         .run = run_secret,
         .call = set_on_verified_node,
