@@ -63,23 +63,26 @@ def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
 
 
 def assert_changes_warn(people: People, urls: list[str]) -> None:
-    """A change must not pass for one of the whole cluster."""
-    def warns(command: str, servers: list[str]) -> bool:
-        line = f"novakmsctl {command} --app-id 2 --server {','.join(servers)}" + OWNER
-        return FORKED in people.develop(line + " 2>&1")
+    """A result must not pass for that of the whole cluster. The client chooses any of the named nodes,
+    so both branches get the key first."""
+    one, other, both = ",".join(urls[:2]), urls[2], f"{urls[0]},{urls[2]}"
 
-    for command in ("secret delete TOKEN", "key create k --type p256 --generation 0",
-                    "key disable k --version 1", "key enable k --version 1"):
-        assert not warns(command, urls[:2]), command
-        assert warns(command, [urls[0], urls[2]]), command
-    assert not warns("secret list", [urls[0], urls[2]])
+    def run(command: str, servers: str, expected_status: int = 0) -> str:
+        line = f"novakmsctl {command} --app-id 2 --server {servers}{OWNER} 2>&1 || s=$?"
+        return people.develop(f"s=0; {line}; [ $s = {expected_status} ] || exit $((s ? s : 1))")
 
-    assert not warns("secret set TOKEN 1", urls[:2])
-    refused = people.develop(f"novakmsctl secret set OTHER 1 --server {urls[0]},{urls[2]}{OWNER} 2>&1"
-                             " || echo status $?")
-    assert FORKED in refused and refused.endswith("status 1\n"), refused
-    for url in urls[:2]:
-        assert "OTHER" not in people.develop(f"novakmsctl secret list --server {url}" + OWNER)
+    create = "key create k --type p256 --generation 0"
+    run(create, other)
+    for command in create, "key disable k --version 1", "key enable k --version 1", "secret delete OLD":
+        assert FORKED not in run(command, one), command
+        assert FORKED in run(command, both), command
+    assert FORKED in run("key disable absent --version 1", both, expected_status=3)
+
+    assert FORKED not in run("secret set TOKEN 1", one)
+    assert FORKED in run("secret set OTHER 1", both, expected_status=1)
+    for url in urls:
+        assert "OTHER" not in run("secret list", url)
+    assert FORKED not in run("secret list", both)
 
 
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
