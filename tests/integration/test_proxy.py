@@ -26,6 +26,15 @@ def pass_on(source, sink):
         sink.shutdown(socket.SHUT_WR)
 
 
+def relay_both_ways(near, far):
+    """Returns once neither socket is in use. A thread that outlived them could read from the next
+    connection that gets the descriptor."""
+    back = threading.Thread(target=pass_on, args=(far, near), daemon=True)
+    back.start()
+    pass_on(near, far)
+    back.join()
+
+
 class Proxy:
     """Listens on loopback and gives each connection, with the head it sent, to `serve`."""
 
@@ -64,9 +73,7 @@ class Proxy:
     def join(self, conn):
         conn.sendall(ESTABLISHED)
         with socket.create_connection(self.target) as far:
-            threading.Thread(target=pass_on, args=(far, conn), daemon=True).start()
-            pass_on(conn, far)
-            conn.recv(1)  # Until the other way has ended too.
+            relay_both_ways(conn, far)
 
 
 def whoami(node, *options, server=None, **environment):

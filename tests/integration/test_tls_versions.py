@@ -8,7 +8,6 @@ import os
 import socket
 import ssl
 import subprocess
-import threading
 from collections.abc import Callable
 from pathlib import Path
 
@@ -17,7 +16,7 @@ import pytest
 import harness
 from harness import DEADLINE_S, ImpostorServer, Node, Wallet, program
 from test_hostile_proxy import Version, answer, assert_works, ctl
-from test_proxy import Proxy, pass_on
+from test_proxy import Proxy, relay_both_ways
 from web_server import Address, WebServer
 
 TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
@@ -82,8 +81,7 @@ class Tap(Proxy):
                 return
             with socket.create_connection(self.target, DEADLINE_S) as far:
                 far.sendall(header + hello)
-                threading.Thread(target=pass_on, args=(conn, far), daemon=True).start()
-                pass_on(far, conn)
+                relay_both_ways(conn, far)
 
 
 def alert(conn: socket.socket) -> None:
