@@ -148,6 +148,12 @@ def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) ->
     assert list(cluster.contents(joiner)) == [b"forged"]
     with fails(NOT_FOUND):
         cluster.ask(1, lambda conn: conn.call("Get", key=b"forged"))
+    both = {name: ",".join(cluster.node(number)[name] for number in (1, joiner))
+            for name in ("url", "wallet")}
+    rotate_key = functools.partial(ctl, both, "key", "rotate", "absent", "--identity",
+                                   cluster.net.state["sample_app"]["key_file"])
+    done = eventually("a node decides", lambda: (done := rotate_key()).returncode == 3 and done)
+    assert "the cluster has forked" in done.stderr
     cluster.net.remove_node(cluster.node(joiner))
 
 

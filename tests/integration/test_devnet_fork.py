@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/devnet fork, and its resolution by "Both hashes are in your record" in
 docs/operators/runbooks/generations.md. Nodes 1 and 2 use generation 2, and node 3 uses generation 1."""
+import functools
 import json
 import pathlib
 from typing import Any
 
+from harness import held_address
+from relay import relay
 from scenario import await_state, await_status, devnet, members, plain_devnet, status
 from devnet_custody import GIVERS
 from devnet_example import create_app, declare_keys
 from devnet_people import BACKUP_KEY, GIVE, OWNER, People
+from devnet_safe import signing_program
 
 FORKED = "cluster has forked"
 # Only these waits are shortened: with their defaults, the test would mostly sleep.
@@ -62,15 +66,40 @@ def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
     assert request.exists()
 
 
+def as_owner(people: People, command: str, servers: str, expected_status: int = 0) -> str:
+    """Runs a command of the application's owner, and returns all that it prints."""
+    line = f"novakmsctl {command} --app-id 2 --server {servers}{OWNER} 2>&1 || s=$?"
+    return people.develop(f"s=0; {line}; [ $s = {expected_status} ] || exit $((s ? s : 1))")
+
+
+def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
+    """The node lacks generation 2, whose nodes are silent."""
+    with held_address() as silent:
+        said = as_owner(people, "secret set LONE 1", f"{url},{silent}", expected_status=1)
+    assert "lack generation 2" in said and "--server" in said
+    assert "LONE" not in as_owner(people, "secret list", url)
+
+
+def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> None:
+    """The command connects while only node 3 can be reached. Once it signs, which it does just before
+    its check, only node 1 takes new connections."""
+    home = people.home("developer")
+    signed, sign = home / "signed", signing_program(str(home / "owner.key"))
+    (home / "wallet").write_text(f'touch signed\n{sign} "$1"\n')
+    with (relay(lambda: None if signed.exists() else urls[2]) as other,
+          relay(lambda: urls[0] if signed.exists() else None) as one):
+        said = people.develop(f"novakmsctl secret set QUIET 1 --app-id 2 --server {other},{one}"
+                              " --sign-with 'sh wallet' 2>&1")
+    assert "a fork cannot be ruled out" in said
+    assert "QUIET" in as_owner(people, "secret list", urls[0])
+    assert "QUIET" not in as_owner(people, "secret list", urls[2])
+
+
 def assert_changes_warn(people: People, urls: list[str]) -> None:
     """A result must not pass for that of the whole cluster. The client chooses any of the named nodes,
     so both branches get the key first."""
     one, other, both = ",".join(urls[:2]), urls[2], f"{urls[0]},{urls[2]}"
-
-    def run(command: str, servers: str, expected_status: int = 0) -> str:
-        line = f"novakmsctl {command} --app-id 2 --server {servers}{OWNER} 2>&1 || s=$?"
-        return people.develop(f"s=0; {line}; [ $s = {expected_status} ] || exit $((s ? s : 1))")
-
+    run = functools.partial(as_owner, people)
     create = "key create k --type p256 --generation 0"
     run(create, other)
     for command in create, "key disable k --version 1", "key enable k --version 1", "secret delete OLD":
@@ -104,6 +133,9 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         shown = people.ctl("rotate --status")
         assert FORKED in shown and all(value in shown for value in hashes)
         assert_no_rotation(people)
+        urls = [net.node(name)["url"] for name in "123"]
+        assert_no_secret_for_a_lone_branch(people, urls[2])
+        assert_no_secret_for_a_silent_branch(people, urls)
 
         # Node 3 rotated to its generation, so it cannot switch. The first custodian learns that.
         give = GIVE + " --confirm-generation %s"
@@ -115,7 +147,6 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         assert "has accepted the shares" in said[-1] and "is back" not in said[-1]
         await_status("it is detached", lambda page: page["rotation"]["detached"] == 1, *nodes[:2])
         assert_no_rotation(people)
-        urls = [net.node(name)["url"] for name in "123"]
         assert_restore_needs_a_branch(people, urls)
         assert_backup_keeps_other_branch(people, urls, hashes)
         assert_changes_warn(people, urls)

@@ -11,28 +11,12 @@ import pytest
 
 import harness
 from harness import DEADLINE_S, program
+from relay import relay_both_ways
 from scenario import ctl
 
 # The proxy alone can look it up, so that a connection past the proxy cannot go unnoticed.
 NAME = "kms.test"
 ESTABLISHED = b"HTTP/1.1 200 Connection established\r\nVia: test\r\n\r\n"
-
-
-def pass_on(source, sink):
-    with contextlib.suppress(OSError):
-        while data := source.recv(1 << 16):
-            sink.sendall(data)
-    with contextlib.suppress(OSError):  # After a reset too, or the sink's peer would wait for ever.
-        sink.shutdown(socket.SHUT_WR)
-
-
-def relay_both_ways(near, far):
-    """Returns once neither socket is in use. A thread that outlived them could read from the next
-    connection that gets the descriptor."""
-    back = threading.Thread(target=pass_on, args=(far, near), daemon=True)
-    back.start()
-    pass_on(near, far)
-    back.join()
 
 
 class Proxy:

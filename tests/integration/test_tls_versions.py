@@ -16,7 +16,8 @@ import pytest
 import harness
 from harness import DEADLINE_S, ImpostorServer, Node, Wallet, program
 from test_hostile_proxy import Version, answer, assert_works, ctl
-from test_proxy import Proxy, relay_both_ways
+from relay import relay_both_ways
+from test_proxy import Proxy
 from web_server import Address, WebServer
 
 TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3

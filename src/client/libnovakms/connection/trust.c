@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "libnovakms/call/raw.h"
 #include "libnovakms/client.h"
 
 static RC refuse(struct status *why) {
@@ -41,8 +42,18 @@ RC client_trust_init(struct client_trust *trust, const struct novakms_cfg *cfg,
     return cfg->server_wallets == NULL ? OK : read_wallets(trust, cfg->server_wallets, why);
 }
 
+static RC reject(const struct identity_peer *peer, struct status *why) {
+    char wallet[WALLET_TEXT_BYTES];
+    status_set(why, STATUS_UNAUTHENTICATED, "its wallet %s is not the one expected",
+               wallet_format(&peer->wallet, wallet));
+    return ERR(DENIED);
+}
+
 RC client_trust_check(void *ctx, const struct identity_peer *peer, struct status *why) {
     struct client_trust *trust = ctx;
+    if (trust->permits != NULL && !trust->permits(trust->permits_ctx, &peer->wallet)) {
+        return reject(peer, why);
+    }
     if (trust->accepts_any) {
         return OK;
     }
@@ -51,11 +62,14 @@ RC client_trust_check(void *ctx, const struct identity_peer *peer, struct status
             return OK;
         }
     }
-    if (trust->members != NULL) {
-        return client_members_check(trust->members, &peer->wallet, why);
-    }
-    char wallet[WALLET_TEXT_BYTES];
-    status_set(why, STATUS_UNAUTHENTICATED, "its wallet %s is not the one expected",
-               wallet_format(&peer->wallet, wallet));
-    return ERR(DENIED);
+    return trust->members != NULL ? client_members_check(trust->members, &peer->wallet, why)
+                                  : reject(peer, why);
+}
+
+void client_restrict(struct novakms *client,
+                     bool (*permits)(const void *ctx, const struct wallet *wallet),
+                     const void *ctx) {
+    client->trust.permits = permits;
+    client->trust.permits_ctx = ctx;
+    client_servers_reconnect(client);
 }

@@ -78,6 +78,8 @@ struct ctl_options {
     unsigned operand_count;
     /* Owned by ctl_run, and decided before the first connection (trust.h). */
     struct ctl_trust *trust;
+    /* Owned by ctl_run: the nodes whose branches were compared (branches.h). */
+    struct ctl_nodes *compared;
 
     /* The options that several groups use. */
     struct ctl_cluster_source cluster;

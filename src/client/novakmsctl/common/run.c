@@ -68,6 +68,9 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
         exit = ctl_finish(exit); /* A silent node must delay neither a disable nor its result. */
         ctl_warn_of_branches(o, client);
     }
+    if (ctl_nodes_are_late(o->compared)) {
+        _exit((int)ctl_finish(exit)); /* As above. */
+    }
     return exit;
 }
 
@@ -90,8 +93,10 @@ static enum ctl_exit run_ask(const struct ctl_options *o) {
 
 enum ctl_exit ctl_run(const struct ctl_options *o) {
     struct ctl_trust trust = { 0 };
+    AUTO(ctl_nodes_close) struct ctl_nodes compared = { 0 };
     struct ctl_options with_trust = *o;
     with_trust.trust = &trust;
+    with_trust.compared = &compared;
     ctl_chain_setup(o);
     AUTO(ctl_request_close) struct ctl_request submitted = { 0 };
     CTL_TRY(ctl_signing_prepare(&with_trust, &submitted));

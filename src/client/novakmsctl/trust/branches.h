@@ -1,21 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out whether it matters which node a command reaches: in a fork, each branch has its own data.
- * One thread. */
+ *
+ * These functions compare the nodes that the client may call, as `rotate --status` does, and leave them in
+ * o->compared. Call them after a call of the client has succeeded. Nodes have --timeout to respond, or 2 seconds by
+ * default. One thread. */
 #pragma once
 
 #include "novakmsctl/common/options.h"
 
-enum ctl_branches {
-    CTL_BRANCHES_ONE,
-    CTL_BRANCHES_UNKNOWN, /* A second branch may exist, and nodes that could be on it did not respond. */
-    CTL_BRANCHES_SEVERAL,
-};
-
-/* Compares the nodes that the client may call, as `rotate --status` does. Call it after a call of the client has
- * succeeded. Nodes that cannot rotate do not count. Nodes have --timeout to respond, or 2 seconds by default. */
-enum ctl_branches ctl_branches_ask(const struct ctl_options *o, const struct novakms *client);
-/* For a command that is about to send data. Refuses if the client may call nodes of several branches: prints how to
- * proceed, and returns the exit code. Warns if that is unknown. */
-enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, const struct novakms *client);
-/* For a change that has been made. Warns in both cases. */
+/* Returns true if the nodes are on several branches, or if a silent node may be on another. */
+bool ctl_may_be_forked(const struct ctl_options *o, const struct novakms *client);
+/* For a command that is about to send data. Restricts the client to the nodes that responded. Refuses if they are on
+ * several branches, or lack a generation that a silent node may use: prints how to proceed, and returns the exit code.
+ * If no serving node responds within the default, the nodes get the client's usual timeout. */
+enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, struct novakms *client);
+/* For a change that has been made. Warns if ctl_may_be_forked. */
 void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client);

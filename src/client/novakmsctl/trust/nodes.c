@@ -440,9 +440,23 @@ static enum ctl_exit open_named(struct ctl_nodes *nodes, const struct ctl_option
     return CTL_DONE;
 }
 
+static bool is_named(const struct ctl_options *o) {
+    return o->where.server != NULL || o->where.dev_dir != NULL;
+}
+
+enum ctl_exit ctl_nodes_open_among(struct ctl_nodes *nodes, const struct ctl_options *o,
+                                   const struct registry_members *members) {
+    if (!is_named(o)) {
+        return ctl_nodes_open_members(nodes, o, members);
+    }
+    char *wallets = list_wallets(o, members);
+    const enum ctl_exit code = open_named(nodes, o, wallets);
+    free(wallets);
+    return code;
+}
+
 enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *o) {
-    bool is_named = o->where.server != NULL || o->where.dev_dir != NULL;
-    if (is_named && o->where.registry == NULL) {
+    if (is_named(o) && o->where.registry == NULL) {
         return open_named(nodes, o, o->where.server_wallet);
     }
     struct registry_members *members = calloc(1, sizeof(*members));
@@ -453,12 +467,8 @@ enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *
     struct client_members registry = { 0 };
     enum ctl_exit code = ctl_members_read(o, o->where.rpc_url, members, &registry);
     client_members_close(&registry);
-    if (code == CTL_DONE && is_named) {
-        char *wallets = list_wallets(o, members);
-        code = open_named(nodes, o, wallets);
-        free(wallets);
-    } else if (code == CTL_DONE) {
-        code = ctl_nodes_open_members(nodes, o, members);
+    if (code == CTL_DONE) {
+        code = ctl_nodes_open_among(nodes, o, members);
     }
     free(nodes->members);
     nodes->members = members;

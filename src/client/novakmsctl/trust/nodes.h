@@ -74,6 +74,9 @@ enum ctl_exit ctl_registry_open(const struct ctl_options *o, struct client_membe
 
 /* Opens the nodes that the options name: those of --server or --dev-dir, or all members. */
 enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *o);
+/* The same with members that have already been read. Leaves nodes->members NULL. */
+enum ctl_exit ctl_nodes_open_among(struct ctl_nodes *nodes, const struct ctl_options *o,
+                                   const struct registry_members *members);
 /* Opens a client for each of the members. */
 enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_options *o,
                                      const struct registry_members *members);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What libnovakms does with several servers: when it goes on to the next, and when not. */
 #include "client_world.h"
+#include "libnovakms/call/raw.h"
 #include "libnovakms/client.h"
 #include "novakms/v1/node.pb-c.h"
 
@@ -90,6 +91,26 @@ static void test_server_that_answers_is_kept(void **state) {
     assert_result(r, NOVAKMS_NOT_FOUND);
     assert_int_equal(w->client->preferred_idx, 1);
     novakms_free(&r);
+    close_world(w);
+}
+
+static bool is_wallet(const void *ctx, const struct wallet *wallet) {
+    return wallet_equal(ctx, wallet);
+}
+
+static void test_restriction_ends_the_use_of_an_open_connection(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    const struct wallet second = wallet_of(FIRST_SEED + 1);
+    w->answer = answer_stored;
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(put(w) > 0);
+        struct novakms_result *r = wait_ok(w);
+        assert_int_equal(w->servers[0].request_count, 1);
+        assert_int_equal(w->servers[1].request_count, i);
+        novakms_free(&r);
+        client_restrict(w->client, is_wallet, &second);
+    }
     close_world(w);
 }
 
@@ -517,6 +538,7 @@ int main(void) {
         cmocka_unit_test(test_read_fails_over_when_a_node_does_not_serve),
         cmocka_unit_test(test_write_fails_over_when_a_node_does_not_serve),
         cmocka_unit_test(test_server_that_answers_is_kept),
+        cmocka_unit_test(test_restriction_ends_the_use_of_an_open_connection),
         cmocka_unit_test(test_read_leaves_a_hung_server),
         cmocka_unit_test(test_write_stays_with_a_hung_server),
         cmocka_unit_test(test_next_write_leaves_a_silent_server),

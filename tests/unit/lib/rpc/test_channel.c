@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls on a channel: answers, sizes, deadlines, cancels, and the end. */
+#include <errno.h>
+#include <netinet/in.h>
+
 #include "channel_world.h"
 
 /* ---- What works ---- */
@@ -230,6 +233,42 @@ static void test_cancelled_requests_do_not_pile_up(void **state) {
     free(cancelled);
 }
 
+static RC connect_loopback(uint32_t port, int *fd, struct status *why) {
+    (void)why;
+    const struct sockaddr_in address = { .sin_family = AF_INET,
+                                         .sin_port = htons((uint16_t)port),
+                                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    *fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    assert_true(*fd >= 0);
+    assert_true(connect(*fd, (const struct sockaddr *)&address, sizeof(address)) == 0 ||
+                errno == EINPROGRESS);
+    return OK;
+}
+
+static void explain_nothing(void *ctx, enum rpc_setback setback, struct status *why) {
+    (void)ctx;
+    (void)setback;
+    (void)why;
+}
+
+/* The payloads of these calls would never fill a relay's window, but their frames do. */
+static void test_small_cancelled_calls_fill_a_relay(void **state) {
+    (void)state;
+    static const struct rpc_relay relay = { connect_loopback, explain_nothing };
+    struct world *w = open_world((struct rpc_channel_cfg){ .relay = &relay });
+    w->server.is_echoing = false;
+    rpc_channel_set_timeout(w->channel, 120000);
+    for (size_t i = 0; i < SCRIPTED_REQUEST_MAX && w->server.open_count < 2; i++) {
+        struct answer a;
+        start_get(w, &a, "k");
+        RUN_UNTIL(w, w->server.request_count > i);
+        rpc_channel_cancel(w->channel, a.id);
+        RUN_UNTIL(w, a.count > 0);
+    }
+    assert_int_equal(w->server.open_count, 2);
+    close_world(w);
+}
+
 static void test_answer_over_limit(void **state) {
     (void)state;
     struct world *w = open_world((struct rpc_channel_cfg){ .frame_bytes_max = 32 * 1024 });
@@ -456,6 +495,7 @@ int main(void) {
         cmocka_unit_test(test_queue_bytes),
         cmocka_unit_test(test_deadline_in_flight),
         cmocka_unit_test(test_cancel),
+        cmocka_unit_test(test_small_cancelled_calls_fill_a_relay),
         cmocka_unit_test(test_close_with_calls),
         cmocka_unit_test(test_close_in_closure),
         cmocka_unit_test(test_call_in_closure),
