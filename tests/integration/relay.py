@@ -26,8 +26,8 @@ def relay_both_ways(near: socket.socket, far: socket.socket) -> None:
 
 
 @contextlib.contextmanager
-def relay(route: Callable[[], str | None]) -> Iterator[str]:
-    """Gives a loopback address. Each connection goes to the URL that `route` returns, or is closed."""
+def relay(route: Callable[[], str | None], at: tuple[str, int] = ("127.0.0.1", 0)) -> Iterator[str]:
+    """Gives its address. Each connection goes to the URL that `route` returns, or is closed."""
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             if (url := route()) is not None:
@@ -35,10 +35,12 @@ def relay(route: Callable[[], str | None]) -> Iterator[str]:
                 with socket.create_connection((parts.hostname, parts.port or 443)) as far:
                     relay_both_ways(self.request, far)
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
-        server.daemon_threads = True
+    class Server(socketserver.ThreadingTCPServer):
+        allow_reuse_address = daemon_threads = True
+
+    with Server(at, Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         try:
-            yield "127.0.0.1:%d" % server.server_address[1]
+            yield "%s:%d" % server.socket.getsockname()
         finally:
             server.shutdown()

@@ -15,10 +15,12 @@ from typing import Any
 import pytest
 
 import harness
+import scenario
 from approvals import Custodians, call, ctl
 from cluster import QUORUM, Cluster
-from devnet_chain import KMS_APP_ID
+from devnet_chain import KMS_APP_ID, SAMPLE_APP_ID
 from harness import FAILED_PRECONDITION, NOT_FOUND, PERMISSION_DENIED, eventually, fails
+from relay import relay
 from test_approval import World, assert_shut_out, recovery_pb, rotate
 from test_kdf import hkdf
 from users import User
@@ -126,6 +128,31 @@ def test_a_later_generation_goes_only_to_a_node_that_uses_its_root(attack: Attac
         assert member.fetch(1, newest).sealed
 
 
+def rotate_absent_key(cluster: Cluster, *nodes: dict[str, Any]) -> str:
+    """Returns what `key rotate` says once one of the nodes has found that there is no such key."""
+    named = {name: ",".join(node[name] for node in nodes) for name in ("url", "wallet")}
+
+    def attempt() -> str | None:
+        done = ctl(named, "key", "rotate", "absent", "--identity",
+                   cluster.net.state["sample_app"]["key_file"])
+        return done.stderr if done.returncode == 3 else None
+
+    return str(eventually("a node decides", attempt))
+
+
+def assert_no_secret_at_a_forwarded_url(cluster: Cluster, number: int) -> None:
+    """The node's host forwards its registered URL to node 1, which is on the other branch."""
+    net, node, other = cluster.net, cluster.node(number), cluster.node(1)
+    owner = ("--cluster", net.state["cluster_file"], "--app-id", SAMPLE_APP_ID, "--identity",
+             net.dir / "owner.key")
+    cluster.kill(number)
+    with relay(lambda: other["url"], harness.parse_address(node["listen"])):
+        done = scenario.ctl("secret", "set", "ASTRAY", "1", "--skip-attestation", "--server", node["url"],
+                            *owner, code=4)
+    assert "registered at another URL" in done.stderr
+    assert scenario.ctl("secret", "list", "--server", other["url"], *owner).stdout == ""
+
+
 def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) -> None:
     cluster = attack.cluster
     joiner = attack.add_isolated_joiner(
@@ -148,12 +175,11 @@ def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) ->
     assert list(cluster.contents(joiner)) == [b"forged"]
     with fails(NOT_FOUND):
         cluster.ask(1, lambda conn: conn.call("Get", key=b"forged"))
-    both = {name: ",".join(cluster.node(number)[name] for number in (1, joiner))
-            for name in ("url", "wallet")}
-    rotate_key = functools.partial(ctl, both, "key", "rotate", "absent", "--identity",
-                                   cluster.net.state["sample_app"]["key_file"])
-    done = eventually("a node decides", lambda: (done := rotate_key()).returncode == 3 and done)
-    assert "the cluster has forked" in done.stderr
+    assert "the cluster has forked" in rotate_absent_key(cluster, cluster.node(joiner), cluster.node(1))
+    with harness.held_address() as address:  # The joiner does not report generation 1 as missing.
+        silent = {**cluster.node(1), "url": address}
+        assert "a fork cannot be ruled out" in rotate_absent_key(cluster, cluster.node(joiner), silent)
+    assert_no_secret_at_a_forwarded_url(cluster, joiner)
     cluster.net.remove_node(cluster.node(joiner))
 
 

@@ -15,6 +15,7 @@ from devnet_people import BACKUP_KEY, GIVE, OWNER, People
 from devnet_safe import signing_program
 
 FORKED = "cluster has forked"
+RESTORE = "restore c.unproven --app-id 2"
 # Only these waits are shortened: with their defaults, the test would mostly sleep.
 SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
             "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
@@ -54,16 +55,15 @@ def assert_backup_keeps_other_branch(people: People, urls: list[str], hashes: li
 
 
 def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
+    assert FORKED in people.ctl("backup either.backup" + BACKUP_KEY + " 2>&1")
     take = f"backup c --unproven --server {urls[2]}" + BACKUP_KEY
     assert "you have no anchor" in people.ctl(take + " 2>&1")
     assert "you have no anchor" not in people.ctl(f"{take} --measurement {people.measurement()} 2>&1")
-    restore, request = "restore c.unproven --app-id 2", people.home("operator") / "c.request"
-    for options in " --yes" + OWNER, f" --request c.request --server {urls[2]},{urls[0]}":
-        done = people.attempt(restore + options)
+    for servers in "", f" --server {urls[2]},{urls[0]}":
+        done = people.attempt(RESTORE + " --yes" + OWNER + servers)
         assert done.returncode == 1 and FORKED in done.stderr and "--server" in done.stderr, done
-    assert not request.exists()
-    people.ctl(f"{restore} --request c.request --server {urls[0]},{urls[1]}")
-    assert request.exists()
+    people.ctl(RESTORE + " --request c.request")  # It restores nothing.
+    assert (people.home("operator") / "c.request").exists()
 
 
 def as_owner(people: People, command: str, servers: str, expected_status: int = 0) -> str:
@@ -76,6 +76,7 @@ def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
     """The node lacks generation 2, whose nodes are silent."""
     with held_address() as silent:
         said = as_owner(people, "secret set LONE 1", f"{url},{silent}", expected_status=1)
+        assert "First reach" in people.ctl(f"rotate --status --server {url},{silent}")
     assert "lack generation 2" in said and "--server" in said
     assert "LONE" not in as_owner(people, "secret list", url)
 
@@ -111,7 +112,7 @@ def assert_changes_warn(people: People, urls: list[str]) -> None:
     assert FORKED in run("secret set OTHER 1", both, expected_status=1)
     for url in urls:
         assert "OTHER" not in run("secret list", url)
-    assert FORKED not in run("secret list", both)
+    assert FORKED in run("secret list", both)
 
 
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
@@ -160,8 +161,8 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         net.kill(old)
         # A node that is down does not prevent a restore, but it may be on the other branch.
         people.nodes = [node for node in people.nodes if node["name"] != old["name"]]
-        done = people.attempt("restore c.unproven --app-id 2 --request later.request")
-        assert done.returncode == 0 and "a fork cannot be ruled out" in done.stderr, done
+        done = people.attempt(RESTORE + OWNER)
+        assert "a fork cannot be ruled out" in done.stderr and "--yes" in done.stderr, done
         disable = "novakmsctl key disable k --version 1 --app-id 2" + OWNER + " 2>&1"
         assert "a fork cannot be ruled out" in people.develop(disable)
         people.nodes.append(old)

@@ -55,9 +55,10 @@ struct client_trust {
     struct wallet wallets[CLIENT_WALLET_COUNT_MAX];
     size_t wallet_count;
     bool accepts_any; /* See client_trust_anybody. */
-    /* See client_restrict. NULL: no restriction. */
-    bool (*permits)(const void *ctx, const struct wallet *wallet);
-    const void *permits_ctx;
+    /* See client_restrict. */
+    const char *refusal; /* NULL: there is no restriction. */
+    struct wallet permitted[REGISTRY_MEMBER_COUNT_MAX];
+    size_t permitted_count;
 };
 
 /* Initializes a zeroed trust from cfg's wallets and registry (members). Errors: INVALID, with *why,
@@ -442,8 +443,6 @@ RC client_servers_name(struct novakms *client, const char *text, struct status *
 /* Applies the member list: new members get a channel, and former members get no more calls. */
 void client_servers_update(struct novakms *client);
 void client_servers_close(struct novakms *client);
-/* Makes later calls use new connections, so that each server is checked again. */
-void client_servers_reconnect(struct novakms *client);
 /* For a call that has tried every server. The registry may list more members than there are slots, and
  * most may be dead nodes. This gives the slots of unreachable servers, except the call's current one,
  * to the next members, and marks them as untried in the calls in progress. Servers that are still

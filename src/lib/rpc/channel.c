@@ -483,6 +483,21 @@ void rpc_channel_reconnect(struct rpc_channel *c) {
     }
 }
 
+void rpc_channel_recheck(struct rpc_channel *c) {
+    struct channel_link *link = c->current;
+    struct status why = { 0 };
+    if (link == NULL || net_conn_is_closing(link->conn)) {
+        return;
+    }
+    if (!link->is_open) { /* It may have passed the earlier check. */
+        link->screen_step = RPC_SCREEN_RECONNECT;
+        net_conn_close(link->conn, OK, NULL);
+    } else if (c->cfg.check(c->cfg.check_ctx, tls_peer(net_conn_tls(link->conn)), &why).err !=
+               E_OK) {
+        rpc_channel_reconnect(c);
+    }
+}
+
 /* ---- Lifecycle ---- */
 
 static void on_timer_closed(uv_handle_t *handle) {

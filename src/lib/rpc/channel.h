@@ -164,6 +164,9 @@ size_t rpc_channel_call_count(const struct rpc_channel *channel);
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
 /* Makes later calls use a new connection. The current one completes its calls and closes. */
 void rpc_channel_reconnect(struct rpc_channel *channel);
+/* For a cfg.check that has become stricter. Keeps an open connection only if it still passes, and restarts one that
+ * is being set up. Calls in flight complete. */
+void rpc_channel_recheck(struct rpc_channel *channel);
 /* Sets the target of future connections and resets the backoff. Errors: INVALID. */
 RC rpc_channel_set_target(struct rpc_channel *channel, const char *target);
 /* Ends the backoff, because the server is known to be up. Calls that wait start a connection at once. */

@@ -3,8 +3,8 @@
 terminates TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with
 stand-ins for its enclave's Odyn and Helios. Each node has a network link that can be cut
 (devnet-wire). Everything listens on loopback, on free ports, and lives in one directory. The commands
-cut and hang leave the chain, Odyn and the node's pages reachable, and hang lasts until heal, even
-across a restart.
+cut and hang leave Helios, Odyn and the node's pages reachable, but not the chain sources. hang lasts
+until heal, even across a restart.
 
 With --sources there is no Helios. Nodes read the chain from three simulated providers, over HTTPS and
 through their link, and clients get the list of these providers.

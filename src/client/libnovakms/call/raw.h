@@ -55,11 +55,11 @@ void client_set_order(struct novakms *client, const struct client_order *order);
 const struct client_members *client_members(const struct novakms *client);
 /* Returns the number of servers that calls may go to. */
 uint32_t client_server_count(const struct novakms *client);
-/* Sends later calls only to trusted servers whose proven wallet `permits` accepts, at whichever address. Borrows ctx
- * until the client is closed. */
-void client_restrict(struct novakms *client,
-                     bool (*permits)(const void *ctx, const struct wallet *wallet),
-                     const void *ctx);
+/* Sends later calls only to trusted servers that prove one of these wallets, at most REGISTRY_MEMBER_COUNT_MAX. A
+ * further restriction only narrows the list. Copies the wallets. `refusal` is a static clause that says why another
+ * server is refused. */
+void client_restrict(struct novakms *client, const struct wallet *wallets, size_t count,
+                     const char *refusal);
 /* Makes the next call begin with the server after the one that responded last. */
 void client_skip_server(struct novakms *client);
 

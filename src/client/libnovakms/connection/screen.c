@@ -223,7 +223,11 @@ const struct rpc_screen client_screen_ops = { .begin = begin, .judge = on_respon
 void client_set_judge(struct novakms *client, const struct client_judge *judge) {
     client->screen.judge = *judge;
     memset(client->screen.verdicts, 0, sizeof(client->screen.verdicts));
-    client_servers_reconnect(client);
+    for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
+        if (client->servers[i].channel != NULL) {
+            rpc_channel_reconnect(client->servers[i].channel);
+        }
+    }
 }
 
 void client_set_pin(struct novakms *client, const struct client_pin *pin) {

@@ -67,14 +67,6 @@ void client_servers_close(struct novakms *client) {
     }
 }
 
-void client_servers_reconnect(struct novakms *client) {
-    for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
-        if (client->servers[i].channel != NULL) {
-            rpc_channel_reconnect(client->servers[i].channel);
-        }
-    }
-}
-
 RC client_servers_name(struct novakms *client, const char *text, struct status *why) {
     const char *at = text;
     for (size_t i = 0; at != NULL; i++) {

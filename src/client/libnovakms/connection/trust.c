@@ -42,34 +42,54 @@ RC client_trust_init(struct client_trust *trust, const struct novakms_cfg *cfg,
     return cfg->server_wallets == NULL ? OK : read_wallets(trust, cfg->server_wallets, why);
 }
 
-static RC reject(const struct identity_peer *peer, struct status *why) {
-    char wallet[WALLET_TEXT_BYTES];
-    status_set(why, STATUS_UNAUTHENTICATED, "its wallet %s is not the one expected",
-               wallet_format(&peer->wallet, wallet));
-    return ERR(DENIED);
+static bool is_among(const struct wallet *wallet, const struct wallet *list, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (wallet_equal(&list[i], wallet)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_permitted(const struct client_trust *trust, const struct wallet *wallet) {
+    return trust->refusal == NULL || is_among(wallet, trust->permitted, trust->permitted_count);
+}
+
+void client_restrict(struct novakms *client, const struct wallet *wallets, size_t count,
+                     const char *refusal) {
+    struct client_trust *trust = &client->trust;
+    struct wallet kept[REGISTRY_MEMBER_COUNT_MAX];
+    size_t kept_count = 0;
+    ASSERT(count <= REGISTRY_MEMBER_COUNT_MAX);
+    for (size_t i = 0; i < count; i++) {
+        if (is_permitted(trust, &wallets[i])) {
+            kept[kept_count++] = wallets[i];
+        }
+    }
+    memcpy(trust->permitted, kept, kept_count * sizeof(kept[0]));
+    trust->permitted_count = kept_count;
+    trust->refusal = refusal;
+    for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
+        if (client->servers[i].channel != NULL) {
+            rpc_channel_recheck(client->servers[i].channel);
+        }
+    }
 }
 
 RC client_trust_check(void *ctx, const struct identity_peer *peer, struct status *why) {
     struct client_trust *trust = ctx;
-    if (trust->permits != NULL && !trust->permits(trust->permits_ctx, &peer->wallet)) {
-        return reject(peer, why);
+    if (!is_permitted(trust, &peer->wallet)) {
+        status_set(why, STATUS_UNAUTHENTICATED, "%s", trust->refusal);
+        return ERR(DENIED);
     }
-    if (trust->accepts_any) {
+    if (trust->accepts_any || is_among(&peer->wallet, trust->wallets, trust->wallet_count)) {
         return OK;
     }
-    for (size_t i = 0; i < trust->wallet_count; i++) {
-        if (wallet_equal(&trust->wallets[i], &peer->wallet)) {
-            return OK;
-        }
+    if (trust->members != NULL) {
+        return client_members_check(trust->members, &peer->wallet, why);
     }
-    return trust->members != NULL ? client_members_check(trust->members, &peer->wallet, why)
-                                  : reject(peer, why);
-}
-
-void client_restrict(struct novakms *client,
-                     bool (*permits)(const void *ctx, const struct wallet *wallet),
-                     const void *ctx) {
-    client->trust.permits = permits;
-    client->trust.permits_ctx = ctx;
-    client_servers_reconnect(client);
+    char wallet[WALLET_TEXT_BYTES];
+    status_set(why, STATUS_UNAUTHENTICATED, "its wallet %s is not the one expected",
+               wallet_format(&peer->wallet, wallet));
+    return ERR(DENIED);
 }

@@ -77,9 +77,9 @@ struct ctl_command {
     /* Returns true if a missing directory of anchors stops the command, as it must if the command sends a secret.
      * NULL: only a custodian's command stops, and any other warns. */
     bool (*needs_anchors)(const struct ctl_options *o);
-    bool finds_nodes;  /* `ask` has its own rules for the options that name nodes. */
-    bool is_custodian; /* --identity is an age identity, and `ask` decides the trust policy. */
-    bool changes_keys; /* Or deletes secrets. A fork is reported after the change. */
+    bool finds_nodes;   /* `ask` has its own rules for the options that name nodes. */
+    bool is_custodian;  /* --identity is an age identity, and `ask` decides the trust policy. */
+    bool warns_of_fork; /* After its result, which is that of one branch. */
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */
     bool is_about_named_key; /* --version never means the program's version. */
     bool shows_public_key;   /* --format may be pem, jwk or address. */

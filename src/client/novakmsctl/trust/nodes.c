@@ -481,7 +481,7 @@ bool ctl_nodes_are_late(const struct ctl_nodes *nodes) {
             return true;
         }
     }
-    return false;
+    return nodes->has_loop && nodes->loop.active_reqs.count > 0;
 }
 
 void ctl_nodes_close(struct ctl_nodes *nodes) {

@@ -80,7 +80,7 @@ enum ctl_exit ctl_nodes_open_among(struct ctl_nodes *nodes, const struct ctl_opt
 /* Opens a client for each of the members. */
 enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_options *o,
                                      const struct registry_members *members);
-/* Returns true if a node timed out. Closing may then block, for example on a name lookup. */
+/* Returns true if a node timed out, or a name lookup is pending. Closing may then block. */
 bool ctl_nodes_are_late(const struct ctl_nodes *nodes);
 /* Closes the clients and waits for their pending work. Accepts a closed struct. */
 void ctl_nodes_close(struct ctl_nodes *nodes);

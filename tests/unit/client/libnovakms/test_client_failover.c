@@ -94,10 +94,6 @@ static void test_server_that_answers_is_kept(void **state) {
     close_world(w);
 }
 
-static bool is_wallet(const void *ctx, const struct wallet *wallet) {
-    return wallet_equal(ctx, wallet);
-}
-
 static void test_restriction_ends_the_use_of_an_open_connection(void **state) {
     (void)state;
     struct world *w = open_world(2);
@@ -109,8 +105,15 @@ static void test_restriction_ends_the_use_of_an_open_connection(void **state) {
         assert_int_equal(w->servers[0].request_count, 1);
         assert_int_equal(w->servers[1].request_count, i);
         novakms_free(&r);
-        client_restrict(w->client, is_wallet, &second);
+        client_restrict(w->client, &second, 1, "it is the first");
     }
+    const struct wallet first = wallet_of(FIRST_SEED);
+    client_restrict(w->client, &first, 1, "none is left");
+    struct novakms_result *r = get_key(w);
+    assert_result(r, NOVAKMS_UNAUTHENTICATED);
+    assert_non_null(strstr(r->text, "none is left"));
+    assert_int_equal(w->servers[1].open_count, 1);
+    novakms_free(&r);
     close_world(w);
 }
 

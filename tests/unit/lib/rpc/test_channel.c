@@ -269,6 +269,54 @@ static void test_small_cancelled_calls_fill_a_relay(void **state) {
     close_world(w);
 }
 
+static void test_recheck_keeps_a_connection_that_passes(void **state) {
+    (void)state;
+    struct world *w = open_world((struct rpc_channel_cfg){ 0 });
+    struct answer a;
+    get_and_wait(w, &a, "before");
+    rpc_channel_recheck(w->channel);
+    get_and_wait(w, &a, "after");
+    assert_answered(&a, "after");
+    assert_int_equal(w->server.open_count, 1);
+    close_world(w);
+}
+
+static RC begin_screening(void *ctx, const struct wallet *wallet, struct rpc_screen_request *next,
+                          struct status *why) {
+    (void)ctx;
+    (void)wallet;
+    (void)why;
+    next->method = "novakms.v1.KmsService/Get";
+    return ERR(AGAIN);
+}
+
+static RC pass_screening(void *ctx, const struct rpc_screening *got,
+                         struct rpc_screen_request *next, struct status *why) {
+    (void)ctx;
+    (void)got;
+    (void)next;
+    (void)why;
+    return OK;
+}
+
+/* The server has passed the earlier check, and delays its response to the screening. */
+static void test_recheck_covers_a_connection_in_screening(void **state) {
+    (void)state;
+    static const struct rpc_screen screen = { .begin = begin_screening, .judge = pass_screening };
+    struct world *w = open_world((struct rpc_channel_cfg){ .screen = &screen });
+    w->server.is_echoing = false;
+    struct answer a;
+    start_get(w, &a, "secret");
+    RUN_UNTIL(w, w->server.request_count == 1);
+    scripted_answer(&w->server.requests[0], SPAN_EMPTY);
+    w->is_refusing = true;
+    rpc_channel_recheck(w->channel);
+    RUN_UNTIL(w, a.count > 0 || w->server.request_count > 1);
+    assert_int_equal(w->server.request_count, 1);
+    assert_failed(&a, STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED);
+    close_world(w);
+}
+
 static void test_answer_over_limit(void **state) {
     (void)state;
     struct world *w = open_world((struct rpc_channel_cfg){ .frame_bytes_max = 32 * 1024 });
@@ -495,6 +543,8 @@ int main(void) {
         cmocka_unit_test(test_queue_bytes),
         cmocka_unit_test(test_deadline_in_flight),
         cmocka_unit_test(test_cancel),
+        cmocka_unit_test(test_recheck_keeps_a_connection_that_passes),
+        cmocka_unit_test(test_recheck_covers_a_connection_in_screening),
         cmocka_unit_test(test_small_cancelled_calls_fill_a_relay),
         cmocka_unit_test(test_close_with_calls),
         cmocka_unit_test(test_close_in_closure),

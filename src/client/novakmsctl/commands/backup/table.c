@@ -77,6 +77,7 @@ static const struct ctl_command commands[] = {
         .options = backup_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .check = ctl_check_until,
+        .warns_of_fork = true,
         .run = ctl_backup_run,
         .call = ctl_backup,
         .identity = CTL_IDENTITY_SIGNS,

@@ -226,11 +226,19 @@ static void show_missing(FILE *out, const struct ctl_nodes *nodes,
                          const struct ctl_rotation *state) {
     char hash[WORD_TEXT_BYTES];
     (void)word_text(state->entry.hash, hash);
+    (void)fprintf(
+        out, "No responding node has the secret of entry %" PRIu32 " on chain. Its hash is %s.\n",
+        state->generation, hash);
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_node_status(&nodes->at[i]) == NULL) {
+            (void)fprintf(out,
+                          "First reach the nodes that do not respond, because they may use it. "
+                          "A skip would then fork the cluster.\n");
+            break;
+        }
+    }
     (void)fprintf(out,
-                  "No responding node has the secret of entry %" PRIu32
-                  " on chain. Its hash is %s.\n"
-                  "If custodians have shares of it, they submit them: novakmsctl recovery give\n",
-                  state->generation, hash);
+                  "If custodians have shares of it, they submit them: novakmsctl recovery give\n");
     for (size_t i = 0; i < nodes->count; i++) {
         if (ctl_recovery_generations(&nodes->at[i])->lacks_pin) {
             return; /* No skip replaces a pinned generation. */
