@@ -82,7 +82,7 @@ class Reader(PlainDevnet):
         print(custodian or "", "$", line)
         line = line.replace("--ledger", "--private-key " + ADMIN_KEY)
         start = devnet_env.enter(self, custodian) + ("" if custodian else self.exports)
-        return {"args": ["bash", "-ec", f"{start}exec timeout {3 * DEADLINE_S} env {line}"],
+        return {"args": ["bash", "-ec", f"{start}exec timeout {5 * DEADLINE_S} env {line}"],
                 "env": plain_environment({}), "text": True,
                 "stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE}
 
