@@ -149,7 +149,7 @@ def assert_no_secret_at_a_forwarded_url(cluster: Cluster, number: int) -> None:
     with relay(lambda: other["url"], harness.parse_address(node["listen"])):
         done = scenario.ctl("secret", "set", "ASTRAY", "1", "--skip-attestation", "--server", node["url"],
                             *owner, code=4)
-    assert "registered at another URL" in done.stderr
+    assert "not the node that was registered at this URL" in done.stderr
     assert scenario.ctl("secret", "list", "--server", other["url"], *owner).stdout == ""
 
 

@@ -81,6 +81,14 @@ def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
     assert "LONE" not in as_owner(people, "secret list", url)
 
 
+def assert_a_wallet_chooses_the_branch(people: People, urls: list[str], wallet: str) -> None:
+    """The wallet is node 1's."""
+    as_owner(people, "secret set CHOSEN 1", f"{urls[2]} --server-wallet {wallet}", 4)
+    as_owner(people, "secret set CHOSEN 1", f"{urls[0]} --server-wallet {wallet}")
+    assert "CHOSEN" not in as_owner(people, "secret list", urls[2])
+    people.ctl(f"backup chosen.backup --server {urls[0]} --server-wallet {wallet}" + BACKUP_KEY)
+
+
 def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> None:
     """The command connects while only node 3 can be reached. Once it signs, which it does just before
     its check, only node 1 takes new connections."""
@@ -137,6 +145,7 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         urls = [net.node(name)["url"] for name in "123"]
         assert_no_secret_for_a_lone_branch(people, urls[2])
         assert_no_secret_for_a_silent_branch(people, urls)
+        assert_a_wallet_chooses_the_branch(people, urls, net.node("1")["wallet"])
 
         # Node 3 rotated to its generation, so it cannot switch. The first custodian learns that.
         give = GIVE + " --confirm-generation %s"

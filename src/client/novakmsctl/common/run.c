@@ -64,7 +64,7 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
     }
     const bool depends_on_branch =
         exit == CTL_DONE || exit == CTL_NOT_FOUND || exit == CTL_CONDITION_FAILED;
-    if (o->command->warns_of_fork && depends_on_branch) {
+    if (o->command->warns_of_fork && depends_on_branch && !ctl_signs_later(o)) {
         exit = ctl_finish(exit); /* A silent node must delay neither a disable nor its result. */
         ctl_warn_of_branches(o, client);
     }

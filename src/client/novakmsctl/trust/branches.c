@@ -53,9 +53,8 @@ static void add_node(struct comparison *found, const struct ctl_nodes *nodes,
     }
 }
 
-/* timeout_ms: for each of the two rounds of calls; 0 is the client's default. */
-static struct comparison compare_within(const struct ctl_options *o, const struct novakms *client,
-                                        uint32_t timeout_ms) {
+/* Fills o->compared. timeout_ms is for each of the two rounds of calls; 0 is the client's default. */
+static void ask(const struct ctl_options *o, const struct novakms *client, uint32_t timeout_ms) {
     struct ctl_options timed = *o;
     timed.where.timeout_ms = timeout_ms;
     struct ctl_nodes *nodes = o->compared;
@@ -63,7 +62,7 @@ static struct comparison compare_within(const struct ctl_options *o, const struc
     const struct client_members *members = client_members(client);
     if ((members->has_list ? ctl_nodes_open_among(nodes, &timed, members->latest)
                            : ctl_nodes_open(nodes, &timed)) != CTL_DONE) {
-        return (struct comparison){ .has_silent = true };
+        return;
     }
     ctl_nodes_ask(&timed, nodes);
     for (size_t i = 0; i < nodes->count; i++) {
@@ -73,30 +72,39 @@ static struct comparison compare_within(const struct ctl_options *o, const struc
         }
     }
     ctl_nodes_ask_rotation(nodes);
+}
+
+/* Asks the nodes, unless this command has already done so. */
+static struct comparison compare(const struct ctl_options *o, const struct novakms *client) {
+    const struct ctl_nodes *nodes = o->compared;
+    if (client_server_count(client) < 2) {
+        return (struct comparison){ .has_serving = true };
+    }
+    if (nodes->count == 0) {
+        ask(o, client, o->where.timeout_ms == 0 ? WAIT_DEFAULT_MS : o->where.timeout_ms);
+    }
     struct ctl_rotation state;
-    struct comparison found = { .is_forked = ctl_rotation_judge(nodes, &state) && state.is_forked };
+    struct comparison found = { .has_silent = nodes->count == 0,
+                                .is_forked = ctl_rotation_judge(nodes, &state) && state.is_forked };
     for (size_t i = 0; i < nodes->count; i++) {
         add_node(&found, nodes, &nodes->at[i]);
     }
     return found;
 }
 
-static struct comparison compare(const struct ctl_options *o, const struct novakms *client) {
-    if (client_server_count(client) < 2) {
-        return (struct comparison){ .has_serving = true };
-    }
-    return compare_within(o, client,
-                          o->where.timeout_ms == 0 ? WAIT_DEFAULT_MS : o->where.timeout_ms);
+/* Returns true if the chain has a second branch, or may have one, that a silent node could use. */
+static bool may_hide_branch(const struct comparison *found) {
+    return found->has_silent && (found->has_other || found->unmatched != 0);
 }
 
-/* Returns true if a silent node may be on another branch than those that responded. */
-static bool may_hide_branch(const struct comparison *found) {
-    return found->has_silent && (found->has_other || found->unmatched != 0 || !found->has_serving);
+/* Returns true if the nodes that served the client have not been compared. */
+static bool is_inconclusive(const struct comparison *found) {
+    return found->has_silent && !found->has_serving;
 }
 
 bool ctl_may_be_forked(const struct ctl_options *o, const struct novakms *client) {
     const struct comparison found = compare(o, client);
-    return found.is_forked || may_hide_branch(&found);
+    return found.is_forked || may_hide_branch(&found) || is_inconclusive(&found);
 }
 
 static void warn_of_silence(void) {
@@ -144,8 +152,8 @@ static void restrict_to_named(const struct ctl_options *o, struct novakms *clien
         }
     }
     client_restrict(client, wallets, count,
-                    "it is a node that is registered at another URL. Repair the routing, or "
-                    "name that URL if you mean this node");
+                    "it is not the node that was registered at this URL. Repeat the command; if "
+                    "that fails too, repair the routing");
 }
 
 static void restrict_to_compared(const struct ctl_nodes *nodes, struct novakms *client) {
@@ -167,8 +175,9 @@ enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, struct novakms
         return CTL_DONE;
     }
     struct comparison found = compare(o, client);
-    if (found.has_silent && !found.has_serving && o->where.timeout_ms == 0) {
-        found = compare_within(o, client, 0);
+    if (is_inconclusive(&found) && o->where.timeout_ms == 0) {
+        ask(o, client, 0);
+        found = compare(o, client);
     }
     if (found.is_forked) {
         ctl_complain("the cluster has forked, and the data could reach the wrong branch: nothing "
@@ -192,7 +201,7 @@ void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *cli
     const struct comparison found = compare(o, client);
     if (found.is_forked) {
         ctl_warn("warning: the cluster has forked, and this command has reached only one branch. "
-                 "Choose a branch with --server, and disable or delete on each; " SEE_RUNBOOK);
+                 "Repeat it with --server for each branch that needs it; " SEE_RUNBOOK);
     } else if (may_hide_branch(&found)) {
         warn_of_silence();
     }

@@ -671,6 +671,7 @@ static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
         CTL_TRY(add_file(files, o, client));
     }
     CTL_TRY(for_each(files, begin_claim));
+    CTL_TRY(o->app_id != 0 && !ctl_signs_later(o) ? ctl_require_one_branch(o, client) : CTL_DONE);
     CTL_TRY(for_each(files, show));
     if (o->app_id != 0) {
         return CTL_DONE;
@@ -694,7 +695,6 @@ enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
         return code;
     }
     CTL_TRY(for_each(&files, show_on_old_node));
-    CTL_TRY(o->app_id != 0 ? ctl_require_one_branch(o, client) : CTL_DONE);
     CTL_TRY(confirm(o));
     return for_each(&files, restore);
 }

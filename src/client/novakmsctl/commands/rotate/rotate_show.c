@@ -231,9 +231,8 @@ static void show_missing(FILE *out, const struct ctl_nodes *nodes,
         state->generation, hash);
     for (size_t i = 0; i < nodes->count; i++) {
         if (ctl_node_status(&nodes->at[i]) == NULL) {
-            (void)fprintf(out,
-                          "First reach the nodes that do not respond, because they may use it. "
-                          "A skip would then fork the cluster.\n");
+            (void)fprintf(out, "First reach the nodes that do not respond. If one of them uses it, "
+                               "a skip forks the cluster.\n");
             break;
         }
     }
