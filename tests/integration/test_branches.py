@@ -135,7 +135,7 @@ def rotate_absent_key(cluster: Cluster, *nodes: dict[str, Any]) -> str:
     def attempt() -> str | None:
         done = ctl(named, "key", "rotate", "absent", "--identity",
                    cluster.net.state["sample_app"]["key_file"])
-        return done.stderr if done.returncode == 3 else None
+        return str(done.stderr) if done.returncode == 3 else None
 
     return str(eventually("a node decides", attempt))
 
@@ -146,9 +146,9 @@ def assert_no_secret_at_a_forwarded_url(cluster: Cluster, number: int) -> None:
     owner = ("--cluster", net.state["cluster_file"], "--app-id", SAMPLE_APP_ID, "--identity",
              net.dir / "owner.key")
     cluster.kill(number)
-    with relay(lambda: other["url"], harness.parse_address(node["listen"])):
-        done = scenario.ctl("secret", "set", "ASTRAY", "1", "--skip-attestation", "--server", node["url"],
-                            *owner, code=4)
+    with relay(lambda: str(other["url"]), harness.parse_address(node["listen"])):
+        done = scenario.ctl("secret", "set", "ASTRAY", "1", "--skip-attestation", "--server",
+                            node["url"], *owner, code=4)
     assert "not the node that was registered at this URL" in done.stderr
     assert scenario.ctl("secret", "list", "--server", other["url"], *owner).stdout == ""
 
