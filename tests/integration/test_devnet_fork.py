@@ -6,7 +6,7 @@ import json
 import pathlib
 from typing import Any
 
-from harness import held_address
+from harness import CHAIN_ID, held_address
 from relay import relay
 from scenario import await_state, await_status, devnet, members, plain_devnet, status
 from devnet_custody import GIVERS
@@ -83,10 +83,11 @@ def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
 
 def assert_a_wallet_chooses_the_branch(people: People, urls: list[str], wallet: str) -> None:
     """The wallet is node 1's."""
-    as_owner(people, "secret set CHOSEN 1", f"{urls[2]} --server-wallet {wallet}", 4)
-    as_owner(people, "secret set CHOSEN 1", f"{urls[0]} --server-wallet {wallet}")
+    chosen = f" --server-wallet {wallet} --measurement {people.measurement()} --chain-id {CHAIN_ID}"
+    as_owner(people, "secret set CHOSEN 1", urls[2] + chosen, 4)
+    as_owner(people, "secret set CHOSEN 1", urls[0] + chosen)
     assert "CHOSEN" not in as_owner(people, "secret list", urls[2])
-    people.ctl(f"backup chosen.backup --server {urls[0]} --server-wallet {wallet}" + BACKUP_KEY)
+    people.ctl(f"backup chosen.backup --server {urls[0]}" + chosen + BACKUP_KEY)
 
 
 def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> None:
