@@ -34,7 +34,8 @@ def test_the_schedule_has_valid_rows_of_existing_files() -> None:
     folder = ROOT / "tests/integration"
     for line in (folder / "schedule.txt").read_text().splitlines():
         if not line.startswith("#"):
-            row = re.fullmatch(r"(test_\w+) +[1-9]\d* +\d+ +(both|address|thread|none)( +[1-9]\d*)?", line)
+            row = re.fullmatch(r"(test_\w+) +[1-9]\d* +\d+ +(both|address|thread|none)( +[1-9]\d*)?",
+                               line)
             assert row and (folder / f"{row[1]}.py").exists(), line
 
 
