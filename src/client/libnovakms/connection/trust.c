@@ -58,7 +58,7 @@ static bool is_permitted(const struct client_trust *trust, const struct wallet *
 void client_restrict(struct novakms *client, const struct wallet *wallets, size_t count,
                      const char *refusal) {
     struct client_trust *trust = &client->trust;
-    struct wallet kept[REGISTRY_MEMBER_COUNT_MAX];
+    struct wallet kept[REGISTRY_MEMBER_COUNT_MAX] = { 0 };
     size_t kept_count = 0;
     ASSERT(count <= REGISTRY_MEMBER_COUNT_MAX);
     for (size_t i = 0; i < count; i++) {
