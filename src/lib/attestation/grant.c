@@ -28,7 +28,7 @@ void grant_hash(const struct grant *grant, uint8_t out[static GRANT_HASH_BYTES])
 
 struct wallet grant_address(const uint8_t hash[static GRANT_HASH_BYTES]) {
     struct wallet address = { { 0 } };
-    memcpy(address.bytes, hash + GRANT_HASH_BYTES - WALLET_BYTES, WALLET_BYTES);
+    memcpy(address.bytes, hash + (GRANT_HASH_BYTES - WALLET_BYTES), WALLET_BYTES);
     return address;
 }
 
