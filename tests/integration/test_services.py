@@ -495,8 +495,9 @@ def test_node_service_without_a_certificate(node):
         assert nodes[0].wallet == status.wallet and nodes[0].instance_id and nodes[0].version_id
 
 
-def test_status_counts(node):
-    wallet, conn = node.new_app()
+def test_status_counts(make_node):
+    """On the shared node, other tests' keys could expire between two counts."""
+    wallet, conn = make_node().new_app()
     with conn:
         before = conn.call("NodeService/GetStatus").data_store
         conn.call("Put", key=b"k" * 100, value=b"v" * 1000)
