@@ -5,6 +5,7 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
+#include "base/poison.h"
 #include "base/secret.h"
 
 #define BLOCK_BYTES ((size_t)4096)
@@ -21,8 +22,14 @@ void arena_init(struct arena *a, size_t bytes_max) {
     *a = (struct arena){ .bytes_max = bytes_max };
 }
 
-static void free_block(struct arena_block *block) {
+static void wipe_block(struct arena_block *block) {
+    UNPOISON(block->data, block->len);
     secret_wipe(block->data, block->len);
+    POISON(block->data, block->len);
+}
+
+static void free_block(struct arena_block *block) {
+    wipe_block(block);
     free(block);
 }
 
@@ -50,7 +57,7 @@ void arena_reset(struct arena *a) {
     }
     free_blocks_except(a, keep);
     if (keep != NULL) {
-        secret_wipe(keep->data, keep->len);
+        wipe_block(keep);
         keep->len = 0;
         keep->next = NULL;
     }
@@ -68,6 +75,7 @@ static struct arena_block *add_block(struct arena *a, size_t len) {
     block->next = a->head;
     block->len = 0;
     block->bytes = bytes;
+    POISON(block->data, bytes);
     a->head = block;
     a->held_bytes += sizeof(*block) + bytes;
     return block;
@@ -90,6 +98,11 @@ void *arena_take(struct arena *a, size_t len) {
     }
     void *taken = block->data + block->len;
     block->len += need;
+#ifdef POISON_IS_ON
+    /* A red zone, which does not count against bytes_max. A full block ends in malloc's. */
+    block->len += block->len < block->bytes ? ALIGN : 0;
+#endif
+    UNPOISON(taken, len);
     a->used_bytes += need;
     return taken;
 }

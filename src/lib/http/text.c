@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/poison.h"
+
 #define TEXT_BYTES_FIRST ((size_t)1024)
 
 void http_text_close(struct http_text *text) {
@@ -22,6 +24,7 @@ static bool reserve(struct http_text *text, size_t len) {
     }
     size_t need = text->len + len;
     if (need <= text->bytes) {
+        UNPOISON(text->ptr + text->len, len);
         return true;
     }
     size_t bytes = text->bytes == 0 ? TEXT_BYTES_FIRST : text->bytes;
@@ -33,6 +36,7 @@ static bool reserve(struct http_text *text, size_t len) {
         text->failed = true;
         return false;
     }
+    POISON(grown + need, bytes - need);
     text->ptr = grown;
     text->bytes = bytes;
     return true;

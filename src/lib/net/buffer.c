@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/poison.h"
 #include "base/secret.h"
 
 #define BUFFER_BYTES_MIN ((size_t)1024)
@@ -30,6 +31,7 @@ void net_buffer_close(struct net_buffer *b, struct net_budget *budget) {
     if (b->ptr == NULL) {
         return;
     }
+    UNPOISON(b->ptr, b->start);
     secret_wipe(b->ptr, b->start + b->len); /* Includes the consumed bytes at the front. */
     free(b->ptr);
     discharge(budget, NULL, b->bytes);
@@ -60,6 +62,7 @@ static RC grow(struct net_buffer *b, size_t need, struct net_budget *budget) {
     if (len > 0) {
         memcpy(ptr, b->ptr + b->start, len);
     }
+    POISON(ptr + len, bytes - len);
     net_buffer_close(b, budget);
     *b = (struct net_buffer){ .ptr = ptr, .len = len, .bytes = bytes };
     return OK;
@@ -71,11 +74,14 @@ RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget
     if (need > b->bytes) {
         TRY(grow(b, need, budget));
     } else if (need > b->bytes - b->start) {
+        UNPOISON(b->ptr, b->start);
         memmove(b->ptr, b->ptr + b->start, b->len);
         secret_wipe(b->ptr + b->len, b->start); /* The stale tail. */
+        POISON(b->ptr + b->len, b->start);
         b->start = 0;
     }
     *space = b->ptr + b->start + b->len;
+    UNPOISON(*space, len);
     b->len += len;
     return OK;
 }
@@ -93,6 +99,7 @@ RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *bud
 void net_buffer_consume(struct net_buffer *b, size_t n, struct net_budget *budget) {
     ASSERT(n <= b->len);
     b->start += n;
+    POISON(b->ptr, b->start);
     b->len -= n;
     if (b->len == 0) {
         net_buffer_close(b, budget);

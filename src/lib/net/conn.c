@@ -13,6 +13,7 @@
 
 #include <utlist.h>
 
+#include "base/poison.h"
 #include "base/secret.h"
 #include "net/conn_internal.h"
 #include "net/thread.h"
@@ -190,12 +191,14 @@ static bool shake_hands(struct net_conn *conn, struct tls_io *step) {
 static RC decrypt(struct net_conn *conn, struct tls_io *step, size_t *len) {
     struct net_io *io = conn->io;
     struct rc rc = OK;
+    UNPOISON(io->plain_in, NET_PLAIN_IN_BYTES);
     *len = 0;
     while (rc.err == E_OK && *len < NET_PLAIN_IN_BYTES) {
         size_t n = 0;
         rc = tls_read(conn->tls, step, io->plain_in + *len, NET_PLAIN_IN_BYTES - *len, &n);
         *len += n;
     }
+    POISON(io->plain_in + *len, NET_PLAIN_IN_BYTES - *len);
     return rc;
 }
 
@@ -211,6 +214,7 @@ static void feed(struct net_conn *conn, struct span bytes) {
     net_conn_send(conn, writer_span(&step.out)); /* An alert, if anything. */
     present(conn, (struct span){ io->plain_in, len });
     secret_wipe(io->plain_in, len);
+    POISON(io->plain_in, len);
     if (rc.err == E_AGAIN || rc.err == E_OK || conn->state == CONN_CLOSED || conn->is_detached) {
         return;
     }
@@ -267,7 +271,9 @@ static void read_some(struct net_conn *conn) {
     count_read(io, (size_t)n);
     struct span bytes = { io->cipher_in, (size_t)n };
     if (conn->carrier == NULL) {
+        POISON(io->cipher_in + n, NET_READ_BYTES - bytes.len);
         take(conn, bytes);
+        UNPOISON(io->cipher_in, NET_READ_BYTES);
     } else if (net_conn_is_open(conn)) {
         take_carried(conn, bytes);
     }

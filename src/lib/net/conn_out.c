@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "base/poison.h"
 #include "base/secret.h"
 #include "net/conn_internal.h"
 
@@ -177,6 +178,8 @@ uint8_t *net_conn_reserve(struct net_conn *conn, size_t len) {
         net_conn_close(conn, ERR(NOMEM), "no memory left for an answer");
         return NULL;
     }
+    POISON(io->plain_out.ptr + io->plain_out.len, io->plain_out.bytes - io->plain_out.len);
+    UNPOISON(io->plain_out.ptr + io->plain_out.len, len);
     return io->plain_out.ptr + io->plain_out.len;
 }
 
