@@ -772,7 +772,7 @@ void   novakms__v1__vote_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[13] =
+static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[17] =
 {
   {
     "incarnation",
@@ -930,8 +930,58 @@ static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "chain_id",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, chain_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kms_app_id",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, kms_app_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "app_registry",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, app_registry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kms_registry",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, kms_registry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
+  15,   /* field[15] = app_registry */
+  13,   /* field[13] = chain_id */
   5,   /* field[5] = clock_step_ms */
   6,   /* field[6] = council */
   11,   /* field[11] = generation_hash */
@@ -941,6 +991,8 @@ static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   8,   /* field[8] = hold */
   4,   /* field[4] = in_service */
   0,   /* field[0] = incarnation */
+  14,   /* field[14] = kms_app_id */
+  16,   /* field[16] = kms_registry */
   1,   /* field[1] = master_secret_hash */
   9,   /* field[9] = pulled_unix_ms */
   7,   /* field[7] = start_wait_ms */
@@ -950,7 +1002,7 @@ static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 20, 10 },
-  { 0, 13 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
 {
@@ -960,7 +1012,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   "Novakms__V1__PeerState",
   "novakms.v1",
   sizeof(Novakms__V1__PeerState),
-  13,
+  17,
   novakms__v1__peer_state__field_descriptors,
   novakms__v1__peer_state__field_indices_by_name,
   2,  novakms__v1__peer_state__number_ranges,

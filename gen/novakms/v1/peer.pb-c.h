@@ -125,10 +125,10 @@ struct  Novakms__V1__PeerState
    */
   uint64_t pulled_unix_ms;
   /*
-   * The sender's KMSGenerations contract, 20 bytes; empty if its build has none. Once a cluster has
-   * rotated its master secret, its nodes exchange nothing with a member that names another or none.
-   * From the first confirmed entry that descends from its master secret until it restarts, a node refuses
-   * such a member's calls, ignores its responses, and sends it only GetStatus, to learn its contract.
+   * The sender's KMSGenerations contract, 20 bytes; empty if its build has none. If a member names another,
+   * a node refuses its calls, ignores its responses, and sends it only GetStatus, to learn its contracts.
+   * The same holds for a member that names none: always on AppRegistry, and elsewhere from the first confirmed
+   * entry that descends from the node's master secret until the node restarts.
    */
   ProtobufCBinaryData generations_contract;
   /*
@@ -144,10 +144,18 @@ struct  Novakms__V1__PeerState
    * was first reported counts.
    */
   uint64_t head_unix_ms;
+  /*
+   * The rest of what the sender was built for; addresses have 20 bytes. A difference has the same effect as
+   * another generations_contract. Releases up to 0.5.0 omit these fields.
+   */
+  uint64_t chain_id;
+  uint64_t kms_app_id;
+  ProtobufCBinaryData app_registry;
+  ProtobufCBinaryData kms_registry;
 };
 #define NOVAKMS__V1__PEER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__peer_state__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0, 0, 0, {0,NULL}, {0,NULL} }
 
 
 /*
