@@ -2,10 +2,7 @@
 # corpus/<name>/ with small inputs; a crash that was found becomes one of them.
 #
 # In every build replay_<name> runs the corpus, as the test fuzz/<name>, with any compiler and
-# sanitizer. With -DNOVA_FUZZ=ON (clang) fuzz_<name> is the libFuzzer program too:
-#
-#   cmake -S . -B build-fuzz -G Ninja -DCMAKE_C_COMPILER=clang -DNOVA_FUZZ=ON -DNOVA_SANITIZE=address
-#   ninja -C build-fuzz fuzzers && build-fuzz/tests/fuzz/fuzz_<name> tests/fuzz/corpus/<name>
+# sanitizer. With -DNOVA_FUZZ=ON (clang) fuzz_<name> is the libFuzzer program too, which tools/stress/fuzz runs.
 add_library(fuzz_replay OBJECT replay.c)
 target_link_libraries(fuzz_replay PRIVATE nova_warnings)
 
@@ -32,6 +29,33 @@ function(nova_fuzz name)
     target_link_libraries(fuzz_${name} PRIVATE ${FUZZ_MODULES} ${FUZZ_LIBRARIES} nova_warnings)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   endif()
+endfunction()
+
+# nova_fuzz_harness(<name> <source>...): completes a target that runs whole parts of the node. It gets the node's
+# cryptography, fixed random bytes, and the replacements that its sources declare with FUZZ_WRAP.
+function(nova_fuzz_harness name)
+  set(sources fuzz_${name}.c fixed_random.c ${ARGN})
+  set(programs replay_${name})
+  set(options -Wno-unused-parameter)
+  if(NOVA_FUZZ)
+    list(APPEND programs fuzz_${name})
+    list(APPEND options -fno-sanitize=fuzzer-no-link) # Only the node's coverage guides the fuzzer.
+  endif()
+  set_source_files_properties(${sources} PROPERTIES COMPILE_OPTIONS "${options}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})
+  set(wraps "")
+  foreach(source ${sources})
+    file(READ ${source} text)
+    string(REGEX MATCHALL "\nFUZZ_WRAP.[a-z0-9_]+" found "${text}")
+    list(APPEND wraps ${found})
+  endforeach()
+  list(TRANSFORM wraps REPLACE "\nFUZZ_WRAP." "LINKER:--wrap=")
+  foreach(program ${programs})
+    target_sources(${program} PRIVATE ${sources})
+    target_include_directories(${program} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+    target_link_options(${program} PRIVATE ${wraps})
+  endforeach()
+  nova_accelerate(${programs})
 endfunction()
 
 nova_fuzz(abi MODULES registry)
@@ -65,3 +89,10 @@ nova_fuzz(audit MODULES formats)
 nova_fuzz(named_key MODULES formats crypto)
 nova_fuzz(grpc MODULES wire rpc LIBRARIES gen_protobuf_c)
 nova_fuzz(aws_kms MODULES aws_kms)
+nova_fuzz(handshake MODULES rpc LIBRARIES gen_protobuf_c)
+nova_fuzz_harness(handshake)
+# It starts a development node, and has only one thread.
+if(NOT NOVA_KMS_PRODUCTION AND NOT NOVA_SANITIZE STREQUAL "thread")
+  nova_fuzz(methods MODULES app)
+  nova_fuzz_harness(methods methods/mutate.c methods/script.c methods/threads.c methods/world.c)
+endif()

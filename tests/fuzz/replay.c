@@ -64,5 +64,8 @@ int main(int argc, char **argv) {
     }
     (void)closedir(dir);
     (void)printf("%u inputs\n", count);
+    if (fuzz_corpus_is_complete != NULL && !fuzz_corpus_is_complete()) {
+        return 1;
+    }
     return count > 0 ? 0 : 1; /* An empty corpus tests nothing. */
 }
