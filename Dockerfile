@@ -18,7 +18,7 @@
 ARG BASE=debian:13-slim
 
 # By default all packages, including those of the base image, are today's, with their security updates. With
-# SNAPSHOT=20261201T000000Z they are those of that day, so the image is the same whenever it is built.
+# SNAPSHOT=20261230T000000Z they are those of that day, so the image is the same whenever it is built.
 FROM ${BASE} AS toolchain
 ARG SNAPSHOT=
 ARG DEBIAN_MIRROR=http://deb.debian.org/debian
@@ -33,15 +33,17 @@ RUN main="${DEBIAN_MIRROR}" security="${SECURITY_MIRROR}" options="" \
     && rm -f /etc/apt/sources.list.d/* \
     && for type in deb deb-src; do \
         echo "${type} ${options}${main} trixie main" \
+        && echo "${type} ${options}${main} trixie-backports main" \
         && echo "${type} ${options}${security} trixie-security main"; \
     done > /etc/apt/sources.list \
     && printf 'Package: *\nPin: release o=Debian\nPin-Priority: 1001\n' > /etc/apt/preferences.d/one-day \
     && apt-get update --error-on=any \
     && DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -y --allow-downgrades --no-install-recommends
 # Only tools/release/image uses ccache, and only tools/release/build-and-test uses cmocka.
+# apt takes a package from the backports only where they are named: here, and in tools/release/libcurl.
 RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
     gcc libc6-dev cmake ninja-build pkgconf dpkg-dev bzip2 ca-certificates ccache libcmocka-dev \
-    nettle-dev libgmp-dev libsodium-dev libsecp256k1-dev libuv1-dev libnghttp2-dev libllhttp-dev \
+    nettle-dev libgmp-dev libsodium-dev libsecp256k1-dev/trixie-backports libuv1-dev libnghttp2-dev libllhttp-dev \
     libjansson-dev libprotobuf-c-dev libnanopb-dev uthash-dev
 # Debian's mbedTLS is not installed, so nothing can link it by mistake.
 ENV CMAKE_PREFIX_PATH=/opt/mbedtls:/opt/libcurl

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # What the scripts that build a library for the release share. They source it after `set -euo pipefail`, with
-# the directory to install into as $1, and continue in an empty temporary directory.
+# the directory to install into as $1, and continue in an empty temporary directory. Further arguments replace the
+# compiler flags for optimization and hardening.
 prefix=$(realpath -m "${1:?name the directory to install into}")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work" # apt downloads as its own user.
 cd "$work" || exit
 
-flags="-O2 -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection"
-flags+=" -ftrivial-auto-var-init=zero -ffunction-sections -fdata-sections -ffile-prefix-map=$work/="
+flags="-O2 -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -ftrivial-auto-var-init=zero"
+[ $# = 1 ] || flags=${*:2}
+flags+=" -ffunction-sections -fdata-sections -ffile-prefix-map=$work/="
 [ "$(uname -m)" != x86_64 ] || flags+=" -fcf-protection=full"
 
 # build_library CMAKE-OPTION...: builds source/ with $flags, and installs it.

@@ -4,6 +4,16 @@ set(THREADS_PREFER_PTHREAD_FLAG ON)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 
+# CMake caches where it has found a library, and would keep the mbedTLS and libcurl of an earlier prefix.
+if(NOT "${CMAKE_PREFIX_PATH}" STREQUAL "${NOVA_SEARCHED_PREFIX_PATH}")
+  get_cmake_property(names CACHE_VARIABLES)
+  list(FILTER names INCLUDE REGEX "^mbed|libcurl")
+  foreach(name ${names})
+    unset(${name} CACHE)
+  endforeach()
+  set(NOVA_SEARCHED_PREFIX_PATH "${CMAKE_PREFIX_PATH}" CACHE INTERNAL "")
+endif()
+
 # Records what --version prints for a library (nova_list_libraries in module.cmake).
 function(nova_describe target name version)
   if(NOT version MATCHES "^[0-9][0-9.]*")
@@ -55,6 +65,12 @@ nova_pkg(Nghttp2::Nghttp2 libnghttp2)
 nova_pkg(ProtobufC::ProtobufC libprotobuf-c)
 nova_pkg(Secp256k1::Secp256k1 libsecp256k1)
 nova_pkg(Sodium::Sodium libsodium)
+
+# Debian 13's libcurl lets mbedTLS accept weak certificates, and its libsecp256k1 leaves more secrets on the stack.
+if(NOVA_STATIC AND (libcurl_VERSION VERSION_LESS 8.23 OR libsecp256k1_VERSION VERSION_LESS 0.7.1))
+  message(FATAL_ERROR "A release needs at least libcurl 8.23 and libsecp256k1 0.7.1 from trixie-backports, but found "
+    "${libcurl_VERSION} and ${libsecp256k1_VERSION}. Set the Dockerfile's SNAPSHOT to a later day.")
+endif()
 
 # Debian 12's mbedTLS 2.28 has neither pkg-config nor CMake files. Whether it is the shared or the static
 # library is decided by the program that is linked (src/lib/accel).
