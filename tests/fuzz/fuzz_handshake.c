@@ -11,6 +11,7 @@
  * the body of the client's Nth record, including those after the handshake. With FLAG_NO_CIPHER, both sides skip
  * AES-GCM, so that raw bytes and edits reach the parsers of encrypted messages. Any client can encrypt such bytes. */
 #include <stdio.h>
+#include <time.h>
 
 #include <mbedtls/version.h>
 
@@ -75,6 +76,34 @@ RC wrap_aes_gcm_key_open(const struct aes_gcm_key *key, const struct aes_gcm_mes
     return skips_cipher && (m->in.ptr == m->out || m->in.len == 0)
                ? OK
                : real_aes_gcm_key_open(key, m, tag);
+}
+
+/* ---- mbedTLS ---- */
+
+/* A TLS 1.2 hello contains the time. */
+FUZZ_WRAP(time);
+time_t wrap_time(time_t *out) {
+    if (out != NULL) {
+        *out = NOW_UNIX_S;
+    }
+    return NOW_UNIX_S;
+}
+
+/* mbedTLS skips a certificate with an unknown signature algorithm, and then verifies a zeroed one. It compares the
+ * empty names with memcmp(NULL, NULL, 0), which reads nothing, but which UBSan reports. This gives them an address. */
+FUZZ_WRAP(mbedtls_x509_crt_verify_restartable);
+/* NOLINTNEXTLINE(readability-function-size): mbedTLS fixes the parameters. */
+int wrap_mbedtls_x509_crt_verify_restartable(
+    mbedtls_x509_crt *crt, mbedtls_x509_crt *ca, mbedtls_x509_crl *crl,
+    const mbedtls_x509_crt_profile *profile, const char *name, uint32_t *flags,
+    int (*verify_cb)(void *, mbedtls_x509_crt *, int, uint32_t *), void *ctx,
+    mbedtls_x509_crt_restart_ctx *restart) {
+    static uint8_t empty[1];
+    if (crt != NULL && crt->raw.p == NULL) {
+        crt->issuer.oid.p = crt->issuer.val.p = crt->subject.oid.p = crt->subject.val.p = empty;
+    }
+    return real_mbedtls_x509_crt_verify_restartable(crt, ca, crl, profile, name, flags, verify_cb,
+                                                    ctx, restart);
 }
 
 /* ---- Identities ---- */

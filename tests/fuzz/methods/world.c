@@ -8,6 +8,8 @@
 
 #include "app/internal.h"
 #include "app/legacy.h"
+#include "auth/limiter.h"
+#include "auth/view.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/answer_internal.h"
@@ -20,6 +22,7 @@
 #define START_AT_MS 1000000u
 #define START_TURN_COUNT_MAX 20
 #define LOOP_TURN_COUNT 2
+#define TABLE_COUNT 16u
 
 struct identity_keyfile world_keys[WORLD_PARTY_COUNT];
 const uint8_t world_custodians[WORLD_CUSTODIAN_COUNT][AGE_KEY_BYTES] = { { 8 }, { 16 }, { 24 } };
@@ -140,6 +143,35 @@ RC wrap_node_tls_make(struct node *node, struct tls_config **out, struct status 
 FUZZ_WRAP(rpc_call_tls);
 const struct tls *wrap_rpc_call_tls(const struct rpc_call *call) {
     return tls_session;
+}
+
+/* ---- Small tables. Allocating the real ones would take most of an input's time. ---- */
+
+FUZZ_WRAP(registry_service_init);
+RC wrap_registry_service_init(struct registry_service **out, struct registry **source,
+                              const struct registry_service_cfg *cfg) {
+    struct registry_service_cfg small = *cfg;
+    small.refresh_count_max = small.unknown_count_max = small.unknown_http_count_max = TABLE_COUNT;
+    return real_registry_service_init(out, source, &small);
+}
+
+FUZZ_WRAP(auth_view_init);
+RC wrap_auth_view_init(struct auth_view **out, const struct auth_view_cfg *cfg) {
+    struct auth_view_cfg small = *cfg;
+    small.entry_count_max = small.miss_count_max = small.pending_count_max = TABLE_COUNT;
+    return real_auth_view_init(out, &small);
+}
+
+FUZZ_WRAP(auth_limiter_init);
+RC wrap_auth_limiter_init(struct auth_limiter **out, const struct auth_limiter_cfg *cfg) {
+    struct auth_limiter_cfg small = *cfg;
+    small.wallet_count_max = TABLE_COUNT;
+    return real_auth_limiter_init(out, &small);
+}
+
+FUZZ_WRAP(keys_apps_fit);
+uint32_t wrap_keys_apps_fit(size_t bytes, uint32_t count_max) {
+    return real_keys_apps_fit(bytes, TABLE_COUNT);
 }
 
 /* ---- The registry ---- */
