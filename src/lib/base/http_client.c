@@ -106,7 +106,8 @@ static RC set_number(const struct transfer *t, CURLoption option, long value) {
 }
 
 static RC set_pointer(const struct transfer *t, CURLoption option, const void *value) {
-    ENSURE(curl_easy_setopt(t->easy, option, value) == CURLE_OK, NOMEM);
+    /* The function, not the macro: once clang inlines this, the macro rejects the void pointer. */
+    ENSURE((curl_easy_setopt)(t->easy, option, value) == CURLE_OK, NOMEM);
     return OK;
 }
 
