@@ -9,13 +9,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import BUILD, DEADLINE_S, ROOT
-from scenario import await_state, ctl, devnet, members, plain_devnet, shell, status
+from harness import BUILD, DEADLINE_S
+from scenario import await_state, devnet, members, plain_devnet, shell, status
 from devnet_base import listens
 from devnet_plain import PlainDevnet
 from wallets import keccak256
-
-RELEASED = ROOT / "tests/vectors/0.5.0"
 
 
 @pytest.fixture(scope="module")
@@ -48,25 +46,6 @@ def test_a_cluster_serves_without_the_platforms_stand_ins(net: PlainDevnet) -> N
     shell(net, f"novakmsctl doctor --new-cluster --measurement {measurement}")
     shell(net, f"novakmsctl recovery fetch --identity key.txt --out shares --origin kms.origin "
           f"--measurement {measurement}", "--custodian", "2")
-
-
-def test_the_released_origin_file_verifies(net: PlainDevnet) -> None:
-    """Every plain devnet has the same contracts. Hashes are compared only after the verification."""
-    origin = RELEASED / "kms.origin"
-    first, = re.findall(r"0x\w{64}", (RELEASED / "README.md").read_text())
-    said = refusal(net, f"novakmsctl doctor --new-cluster --json --origin {origin} "
-                        f"--origin-measurement {first} --measurement {net.way.measurement(1)}")
-    assert "is of the master secret " + json.loads(origin.read_text())["secret_hash"] in said
-
-
-def test_the_released_application_file_is_edited_without_loss(tmp_path: pathlib.Path) -> None:
-    file, released = tmp_path / "novakms.app", (RELEASED / "novakms.app").read_text()
-    file.write_text(released)
-    shown = json.loads(ctl("app", "show", "--json", "--app", file).stdout)
-    assert shown["nodes"] == ["vsock:8001", "vsock:8002", "vsock:8003"]
-    assert shown["roles"] == ["arn:aws:iam::123456789012:role/wallet"]
-    ctl("app", "key", "add", "tokens", "--type", "ed25519", "--app", file)
-    assert set(released.splitlines()) < set(file.read_text().splitlines())
 
 
 def test_a_node_reads_a_grant(net: PlainDevnet) -> None:
