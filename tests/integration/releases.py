@@ -31,6 +31,8 @@ def build(commit: str, *targets: str) -> str:
     """Returns the path of a commit's nova-kms. Also builds the other targets."""
     tree = source(commit)
     run(tree / "tools/setup")  # The commit may need other packages.
-    run("cmake", "-S", tree, "-B", tree / "build", "-G", "Ninja", "-DNOVA_TESTS=OFF")
-    run("ninja", "-C", tree / "build", "nova-kms", *targets)
+    # This checkout's build_tree adds the compiler cache. A commit ignores options that it does not know.
+    run("bash", "-c", 'set -euo pipefail; . "$0"; ROOT=$1; build_tree "$ROOT/build" "${@:2}"',
+        ROOT / "tools/internal/lib.sh", tree.resolve(), "-DNOVA_TESTS=OFF", "-DNOVA_LTO=OFF",
+        "-DNOVA_LINES_ONLY=ON", "--", "nova-kms", *targets)
     return next(str(path) for path in (tree / "build").rglob("nova-kms") if path.is_file())
