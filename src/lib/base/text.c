@@ -151,7 +151,8 @@ bool text_next(struct span *list, struct span *item) {
         len++;
     }
     *item = text_trim((struct span){ left.ptr, len });
-    *list = (struct span){ left.ptr + len, left.len - len };
+    /* An empty list may have a NULL pointer, to which C allows no offset. */
+    *list = len == 0 ? left : (struct span){ left.ptr + len, left.len - len };
     return len > 0;
 }
 
