@@ -12,6 +12,7 @@ void fuzz_random_reset(uint64_t seed) {
 
 FUZZ_WRAP(getrandom);
 ssize_t wrap_getrandom(void *out, size_t len, unsigned flags) {
+    (void)flags;
     for (size_t i = 0; i < len; i++) {
         state = state * UINT64_C(6364136223846793005) + 1;
         ((uint8_t *)out)[i] = (uint8_t)(state >> 56);
@@ -23,5 +24,6 @@ ssize_t wrap_getrandom(void *out, size_t len, unsigned flags) {
 int mbedtls_ctr_drbg_random(void *ctx, unsigned char *out, size_t len);
 FUZZ_WRAP(mbedtls_ctr_drbg_random);
 int wrap_mbedtls_ctr_drbg_random(void *ctx, unsigned char *out, size_t len) {
+    (void)ctx;
     return wrap_getrandom(out, len, 0) < 0 ? -1 : 0;
 }

@@ -109,6 +109,7 @@ int wrap_mbedtls_x509_crt_verify_restartable(
 /* ---- Identities ---- */
 
 static uint64_t now_cb(void *ctx) {
+    (void)ctx;
     return NOW_UNIX_S;
 }
 
@@ -130,6 +131,7 @@ static RC make_credential(enum identity_offer offer, struct identity_credential 
 
 static RC encrypt_cb(void *ctx, struct span text, const struct envelope_public *receiver,
                      struct identity_tee_proof *out, struct status *why) {
+    (void)ctx, (void)why;
     AUTO(envelope_key_close) struct envelope_key key = { 0 };
     TRY(envelope_key_init(&key));
     *out = (struct identity_tee_proof){ .key = key.public_key };
@@ -282,6 +284,7 @@ static RC converse(struct run *run, struct tls *client) {
 }
 
 static RC trust_cb(void *ctx, const struct identity_peer *peer, struct status *why) {
+    (void)ctx, (void)peer, (void)why;
     return OK;
 }
 

@@ -199,6 +199,7 @@ static void answer_cb(struct rpc_session *s, struct rpc_call *call, const Protob
 
 static void fail_cb(struct rpc_session *s, struct rpc_call *call, const struct status *why,
                     const struct rpc_error_details *details) {
+    (void)details;
     trace(s, call, why->text);
     ASSERT(why->text[0] != '\0');
 }
@@ -208,6 +209,7 @@ static void admit_cb(struct rpc_session *s) {
 }
 
 static void refuse_cb(struct rpc_session *s, const struct status *why) {
+    (void)why;
     is_admitted[party_of(s)] = false;
     session_drop_calls(s);
 }

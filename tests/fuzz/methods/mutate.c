@@ -8,6 +8,7 @@
 #include "methods/world.h"
 
 #define TEXT_BYTES 512
+#define VARIANT_COUNT 12
 #define PICK(array) (array)[below(SCRIPT_COUNT(array))]
 
 __attribute__((weak)) size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max);
@@ -67,8 +68,9 @@ static uint64_t pick_number(void) {
 }
 
 static size_t pick_length(void) {
-    const size_t lengths[] = { 16, 20,       32,         36,
-                               65, below(8), below(300), ((size_t)1 << below(18)) + below(3) - 1 };
+    const size_t lengths[] = { 0,        16,         20,
+                               32,       36,         65,
+                               below(8), below(300), ((size_t)1 << below(18)) + below(3) - 1 };
     return PICK(lengths);
 }
 
@@ -140,9 +142,9 @@ static void mutate(struct writer *script) {
         script->len = LLVMFuzzerMutate(script->ptr, script->len, script->bytes);
         break;
     case 1:
-    case 2:
         replace(script, line, SPAN_LIT(""));
         break;
+    case 2:
     case 3:
         replace(script, word, SPAN_LIT(""));
         break;
@@ -174,12 +176,29 @@ static void mutate(struct writer *script) {
     }
 }
 
+/* Puts changed copies of a line before it, and drops the later lines. Each copy meets about the same state. */
+static void add_variants(struct writer *script) {
+    uint8_t bytes[2 * TEXT_BYTES];
+    struct span line = pick_part(writer_span(script), '\n');
+    script->len = (size_t)(line.ptr - script->ptr) + line.len;
+    for (int i = 0; i < VARIANT_COUNT && line.len > 0 && line.len < TEXT_BYTES; i++) {
+        struct writer copy = { memcpy(bytes, line.ptr, line.len), line.len, sizeof(bytes) - 1 };
+        mutate(&copy);
+        bytes[copy.len++] = '\n';
+        replace(script, (struct span){ line.ptr, 0 }, writer_span(&copy));
+        line.ptr = script->ptr + script->len - line.len;
+    }
+}
+
 /* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): libFuzzer's parameters. */
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed) {
     struct writer script = { data, size < size_max ? size : size_max, size_max };
     state = seed;
     /* Each input costs the start of a node, so it tries several changes. */
+    if (below(3) == 0) {
+        add_variants(&script);
+    }
     for (size_t left = 1 + below(4); left > 0; left--) {
         mutate(&script);
     }
@@ -191,7 +210,8 @@ size_t LLVMFuzzerCustomCrossOver(const uint8_t *first, size_t first_len, const u
                                  size_t second_len, uint8_t *out, size_t out_bytes, unsigned seed) {
     struct writer script = { out, 0, out_bytes };
     state = seed;
-    if (first_len == 0 || second_len == 0 ||
+    /* libFuzzer would choose it half of the time, and the scripts would grow long and slow. */
+    if (below(8) != 0 || first_len == 0 || second_len == 0 ||
         write_span(&script, (struct span){ first, first_len }).err != E_OK) {
         return 0;
     }

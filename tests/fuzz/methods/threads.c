@@ -71,10 +71,12 @@ int wrap_pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex) {
 
 FUZZ_WRAP(threads_wait_until);
 void wrap_threads_wait_until(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t at_ms) {
+    (void)at_ms;
     (void)wrap_pthread_cond_wait(cond, mutex);
 }
 
 /* The original would lower the priority of the only thread. */
 FUZZ_WRAP(thread_begin);
 void wrap_thread_begin(const char *name, uint32_t idx, enum thread_kind kind) {
+    (void)name, (void)idx, (void)kind;
 }

@@ -97,6 +97,7 @@ void world_turn(uint64_t elapsed_ms) {
 FUZZ_WRAP(signals_watch);
 RC wrap_signals_watch(struct signals *signals, uv_loop_t *loop,
                       void (*end_cb)(void *ctx, int signum, bool is_again), void *ctx) {
+    (void)signals, (void)loop, (void)end_cb;
     world.node = ctx;
     return OK;
 }
@@ -107,26 +108,31 @@ void wrap_signals_leave(void) {
 
 FUZZ_WRAP(rpc_server_start);
 RC wrap_rpc_server_start(struct rpc_server *server) {
+    (void)server;
     return OK;
 }
 
 FUZZ_WRAP(rpc_server_listen);
 RC wrap_rpc_server_listen(struct rpc_server *server, struct status *why) {
+    (void)server, (void)why;
     return OK;
 }
 
 FUZZ_WRAP(rpc_server_listen_plain);
 RC wrap_rpc_server_listen_plain(struct rpc_server *server, struct status *why) {
+    (void)server, (void)why;
     return OK;
 }
 
 FUZZ_WRAP(legacy_serve);
 RC wrap_legacy_serve(struct node *node) {
+    (void)node;
     return OK;
 }
 
 FUZZ_WRAP(legacy_stop_serving);
 void wrap_legacy_stop_serving(struct node *node) {
+    (void)node;
 }
 
 FUZZ_WRAP(node_tls_make);
@@ -142,6 +148,7 @@ RC wrap_node_tls_make(struct node *node, struct tls_config **out, struct status 
 
 FUZZ_WRAP(rpc_call_tls);
 const struct tls *wrap_rpc_call_tls(const struct rpc_call *call) {
+    (void)call;
     return tls_session;
 }
 
@@ -171,6 +178,7 @@ RC wrap_auth_limiter_init(struct auth_limiter **out, const struct auth_limiter_c
 
 FUZZ_WRAP(keys_apps_fit);
 uint32_t wrap_keys_apps_fit(size_t bytes, uint32_t count_max) {
+    (void)count_max;
     return real_keys_apps_fit(bytes, TABLE_COUNT);
 }
 
@@ -178,6 +186,7 @@ uint32_t wrap_keys_apps_fit(size_t bytes, uint32_t count_max) {
 
 static RC read_cb(struct registry *registry, const struct registry_reading *reading,
                   struct status *why) {
+    (void)registry, (void)why;
     static const struct auth_instance *const members[] = { &instances[WORLD_NODE],
                                                            &instances[WORLD_PEER] };
     for (size_t i = 0; i < reading->question_count; i++) {
@@ -201,41 +210,49 @@ static RC read_cb(struct registry *registry, const struct registry_reading *read
 
 static RC read_app_cb(struct registry *registry, uint64_t app_id, struct registry_app *out,
                       struct status *why) {
+    (void)registry, (void)why;
     *out = (struct registry_app){ .is_found = app_id == WORLD_APP_ID || app_id == WORLD_APP_ID + 1,
                                   .owner.wallet = world_keys[WORLD_OWNER].wallet };
     return OK;
 }
 
 static void close_cb(struct registry *registry) {
+    (void)registry;
 }
 
 /* ---- The enclave and the other member ---- */
 
 FUZZ_WRAP(odyn_attest);
 RC wrap_odyn_attest(struct odyn *odyn, struct span nonce, struct writer *out, struct status *why) {
+    (void)odyn, (void)why;
     TRY(write_span(out, SPAN_LIT("document")));
     return write_span(out, nonce);
 }
 
 FUZZ_WRAP(attest_members_own);
 void wrap_attest_members_own(struct attest_members *members, struct attest_result *out) {
+    (void)members;
     *out = (struct attest_result){ .state = ATTEST_VERIFIED, .measurement = { 1 } };
 }
 
 FUZZ_WRAP(attest_members_find);
 void wrap_attest_members_find(struct attest_members *members, const struct wallet *wallet,
                               struct attest_result *out) {
+    (void)wallet;
     wrap_attest_members_own(members, out);
 }
 
 FUZZ_WRAP(attest_members_hear);
 void wrap_attest_members_hear(struct attest_members *members, const struct wallet *wallet) {
+    (void)members, (void)wallet;
 }
 
 static void ask_members_cb(void *env) {
+    (void)env;
 }
 
 static bool share_cb(void *ctx, const struct share_question *ask) {
+    (void)ctx;
     world.fetch_id = ask->id;
     return true;
 }
@@ -317,6 +334,7 @@ RC wrap_features_start(struct feature_env *env) {
 }
 
 static const char *setting_cb(void *ctx, const char *name) {
+    (void)ctx;
     static const char *const settings[][2] = {
         { "NODE_WORKERS", "1" },
         { "NODE_CONNECTIONS_MAX", "16" },
@@ -362,6 +380,7 @@ static RC prepare(void) {
 
 static RC generation_cb(void *ctx, const struct generation_entry *entry,
                         const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why) {
+    (void)ctx, (void)entry, (void)secret, (void)why;
     return OK;
 }
 
