@@ -125,7 +125,8 @@ static RC make_credential(enum identity_offer offer, struct identity_credential 
                                                  .chain_id = CHAIN_ID,
                                                  .not_before_unix_s = NOW_UNIX_S - 60,
                                                  .lifetime_s = 3600,
-                                                 .offer = offer };
+                                                 .offer = offer,
+                                                 .offer_key_init = envelope_key_init };
     return identity_credential_make(out, &cfg, &why);
 }
 

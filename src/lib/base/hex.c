@@ -90,9 +90,15 @@ static inline uint64_t load_rest(struct span text) {
     return load(rest);
 }
 
+/* Compares both characters at once, because the first alone may be a secret digit. */
+static struct span without_prefix(struct span text) {
+    const bool has_prefix = text.len >= 2 && (text.ptr[0] | text.ptr[1] << 8) == ('0' | 'x' << 8);
+    return has_prefix ? (struct span){ text.ptr + 2, text.len - 2 } : text;
+}
+
 RC hex_decode(struct span text, uint8_t *out, size_t out_len) {
-    if (span_has_prefix(text, SPAN_LIT("0x"))) {
-        text = (struct span){ text.ptr + 2, text.len - 2 };
+    if (text.len != 2 * out_len) {
+        text = without_prefix(text);
     }
     ENSURE(text.len == 2 * out_len, MALFORMED);
     const uint64_t rest = load_rest(text);
@@ -114,9 +120,7 @@ RC hex_decode(struct span text, uint8_t *out, size_t out_len) {
 }
 
 bool hex_check_prefixed(struct span *text) {
-    if (span_has_prefix(*text, SPAN_LIT("0x"))) {
-        *text = (struct span){ text->ptr + 2, text->len - 2 };
-    }
+    *text = without_prefix(*text);
     return hex_check(*text);
 }
 

@@ -11,6 +11,7 @@
 #include <sodium.h>
 
 #include "base/secret.h"
+#include "crypto/aes_schedule.h"
 
 _Static_assert(AES_GCM_KEY_BYTES == crypto_aead_aes256gcm_KEYBYTES, "AES-256");
 _Static_assert(AES_GCM_NONCE_BYTES == crypto_aead_aes256gcm_NPUBBYTES,
@@ -53,7 +54,11 @@ static void expand(const struct aes_gcm_key *key, const uint8_t *bytes) {
         return;
     }
     struct nettle_state *state = key->state;
-    key->nettle->set_encrypt_key(&state->rounds, bytes);
+    if (key->nettle == &nettle_aes128) {
+        aes_schedule_128(&state->rounds.aes128, bytes);
+    } else {
+        aes_schedule_256(&state->rounds.aes256, bytes);
+    }
     gcm_set_key(&state->hash, &state->rounds, key->nettle->encrypt);
 }
 

@@ -12,6 +12,13 @@
 #define CURVES_P384_POINT_BYTES 97
 #define CURVES_P256_SIGNATURE_BYTES_MAX 72
 
+/* The order of the P-256 group, big-endian. */
+extern const uint8_t curves_p256_order[CURVES_KEY_BYTES];
+
+/* Each returns true if the big-endian key is between 1 and the group's order minus 1. */
+bool curves_p256_is_key(const uint8_t key[static CURVES_KEY_BYTES]);
+bool curves_p384_is_key(const uint8_t key[static CURVES_P384_KEY_BYTES]);
+
 /* Multiplies point, or the base point if point is NULL, by key. All values are big-endian. out may
  * equal point. */
 RC curves_p256_multiply(const uint8_t key[static CURVES_KEY_BYTES], const uint8_t *point,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-384 keys for Odyn's envelope. See envelope.h. */
+/* The encodings of P-384 keys for Odyn's envelope. See envelope.h. */
 #include "crypto/envelope.h"
 
 #include "base/secret.h"
@@ -45,41 +45,6 @@ void envelope_public_write(const struct envelope_public *key,
                            uint8_t der[static ENVELOPE_DER_BYTES]) {
     memcpy(der, der_head, sizeof(der_head));
     memcpy(der + sizeof(der_head), key->sec1, sizeof(key->sec1));
-}
-
-/* Copies scalar, or generates a key if scalar is NULL. */
-static RC fill(struct envelope_key *key, const uint8_t *scalar) {
-    AUTO(mbedtls_pk_free) mbedtls_pk_context pair; /* mbedtls_pk_free wipes. */
-    mbedtls_pk_init(&pair);
-    TRY(secret_init(&key->scalar, ENVELOPE_SCALAR_BYTES));
-    if (scalar == NULL) {
-        TRY(mbed_key_generate(&pair, key->scalar.ptr, ENVELOPE_SCALAR_BYTES));
-    } else {
-        memcpy(key->scalar.ptr, scalar, ENVELOPE_SCALAR_BYTES);
-        TRY(mbed_key_from_scalar(&pair, (struct span){ scalar, ENVELOPE_SCALAR_BYTES }));
-    }
-    uint8_t der[ENVELOPE_DER_BYTES];
-    ENSURE(mbedtls_pk_write_pubkey_der(&pair, der, sizeof(der)) == ENVELOPE_DER_BYTES, CRYPTO);
-    memcpy(key->public_key.sec1, der + sizeof(der_head), ENVELOPE_POINT_BYTES);
-    return OK;
-}
-
-static RC make_key(struct envelope_key *key, const uint8_t *scalar) {
-    *key = (struct envelope_key){ 0 };
-    struct rc rc = fill(key, scalar);
-    if (rc.err != E_OK) {
-        envelope_key_close(key);
-    }
-    return rc;
-}
-
-RC envelope_key_init(struct envelope_key *key) {
-    return make_key(key, NULL);
-}
-
-RC envelope_key_from_scalar(struct envelope_key *key,
-                            const uint8_t scalar[static ENVELOPE_SCALAR_BYTES]) {
-    return make_key(key, scalar);
 }
 
 void envelope_key_close(struct envelope_key *key) {

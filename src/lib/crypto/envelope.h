@@ -11,8 +11,7 @@
  * proves no freshness and a replay decrypts again. A protocol that needs freshness puts it into the
  * plaintext, as the exchange between peers does.
  *
- * Any thread. mbedTLS keeps intermediate values on the heap and wipes them. The heap is locked once
- * the process has called secret_harden_process. */
+ * Any thread. libnovakms must use only the public keys and envelope_key_close: the rest needs nettle. */
 #pragma once
 
 #include "base/bytes.h"

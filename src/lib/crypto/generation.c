@@ -26,7 +26,7 @@ bool generation_entry_equal(const struct generation_entry *a, const struct gener
 static bool has_hash(const uint8_t *secret, const uint8_t *hash) {
     uint8_t actual[KECCAK256_BYTES];
     keccak256((struct span){ secret, GENERATION_SECRET_BYTES }, actual);
-    return generation_hash_equal(actual, hash);
+    return secret_equal(actual, hash, sizeof(actual));
 }
 
 /* Encrypts or decrypts `in`. `out` may be `secret`. */
@@ -55,7 +55,7 @@ RC generation_wrap(uint32_t number, const uint8_t secret[static GENERATION_SECRE
     ENSURE(number >= 1 && number <= GENERATION_MAX, INVALID);
     keccak256((struct span){ secret, GENERATION_SECRET_BYTES }, out->hash);
     keccak256((struct span){ parent, GENERATION_SECRET_BYTES }, out->parent_hash);
-    ENSURE(!generation_hash_equal(out->hash, out->parent_hash), INVALID);
+    ENSURE(!secret_equal(out->hash, out->parent_hash, GENERATION_HASH_BYTES), INVALID);
     return apply_stream(out, secret, parent, out->encrypted_parent);
 }
 

@@ -2,32 +2,12 @@
 /* P-256 on top of curves.h. See p256.h. */
 #include "crypto/p256.h"
 
-#include <sodium.h>
-
-#include "base/secret.h"
 #include "crypto/curves.h"
 
 #define SCALAR_BYTES (P256_SIGNATURE_BYTES / 2)
 
-static const uint8_t order[SCALAR_BYTES] = { 0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00,
-                                             0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
-                                             0xbc, 0xe6, 0xfa, 0xad, 0xa7, 0x17, 0x9e, 0x84,
-                                             0xf3, 0xb9, 0xca, 0xc2, 0xfc, 0x63, 0x25, 0x51 };
-
-/* Returns true if key is between 1 and the order minus 1, in constant time. */
-static bool is_in_range(const uint8_t key[static SCALAR_BYTES]) {
-    uint8_t little_endian[2][SCALAR_BYTES];
-    for (size_t i = 0; i < SCALAR_BYTES; i++) {
-        little_endian[0][i] = key[SCALAR_BYTES - 1 - i];
-        little_endian[1][i] = order[SCALAR_BYTES - 1 - i];
-    }
-    const int comparison = sodium_compare(little_endian[0], little_endian[1], SCALAR_BYTES);
-    secret_wipe(little_endian, sizeof(little_endian));
-    return comparison < 0 && sodium_is_zero(key, SCALAR_BYTES) == 0;
-}
-
 RC p256_public(const uint8_t key[static P256_KEY_BYTES], uint8_t out[static P256_POINT_BYTES]) {
-    ENSURE(is_in_range(key), INVALID);
+    ENSURE(curves_p256_is_key(key), INVALID);
     return curves_p256_multiply(key, NULL, out);
 }
 
@@ -37,7 +17,7 @@ static void lower_s(uint8_t s[static SCALAR_BYTES]) {
     uint8_t negated[SCALAR_BYTES];
     int borrow = 0;
     for (size_t i = SCALAR_BYTES; i > 0; i--) {
-        const int difference = order[i - 1] - s[i - 1] - borrow;
+        const int difference = curves_p256_order[i - 1] - s[i - 1] - borrow;
         negated[i - 1] = (uint8_t)difference;
         borrow = difference < 0 ? 1 : 0;
     }
@@ -65,7 +45,7 @@ RC p256_sign(const uint8_t key[static P256_KEY_BYTES],
              uint8_t out[static P256_SIGNATURE_BYTES]) {
     uint8_t der[CURVES_P256_SIGNATURE_BYTES_MAX];
     size_t len = 0;
-    ENSURE(is_in_range(key), CRYPTO);
+    ENSURE(curves_p256_is_key(key), CRYPTO);
     TRY(curves_p256_sign(key, (struct span){ digest, P256_DIGEST_BYTES }, der, &len));
     struct reader numbers = { der + 2, len - 2 }; /* The content of the SEQUENCE. */
     TRY(read_scalar(&numbers, out));

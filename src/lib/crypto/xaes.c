@@ -4,6 +4,7 @@
 
 #include "base/secret.h"
 #include "crypto/aes_gcm.h"
+#include "crypto/aes_schedule.h"
 
 /* The first part of the nonce selects the subkey, and the rest is the GCM nonce. */
 #define SUBKEY_NONCE_BYTES 12
@@ -25,7 +26,7 @@ static void make_k1(struct xaes_key *key) {
 }
 
 void xaes_key_init(struct xaes_key *key, const uint8_t bytes[static XAES_KEY_BYTES]) {
-    aes256_set_encrypt_key(&key->aes, bytes);
+    aes_schedule_256(&key->aes, bytes);
     make_k1(key);
 }
 

@@ -307,12 +307,14 @@ static RC check_result(struct identity_credential *c, const struct identity_cred
 }
 
 /* Writes the extension's value, or nothing. */
-static RC make_offer(struct identity_credential *c, enum identity_offer kind, struct writer *out) {
-    if (kind == IDENTITY_OFFER_NONE) {
+static RC make_offer(struct identity_credential *c, const struct identity_credential_cfg *cfg,
+                     struct writer *out) {
+    if (cfg->offer == IDENTITY_OFFER_NONE) {
         return OK;
     }
-    TRY(envelope_key_init(&c->offered));
-    const struct identity_tee_offer offer = { .is_required = kind == IDENTITY_OFFER_REQUIRED,
+    ASSERT(cfg->offer_key_init != NULL);
+    TRY(cfg->offer_key_init(&c->offered));
+    const struct identity_tee_offer offer = { .is_required = cfg->offer == IDENTITY_OFFER_REQUIRED,
                                               .key = c->offered.public_key };
     return identity_tee_offer_write(&offer, out);
 }
@@ -325,7 +327,7 @@ static RC fill(struct identity_credential *c, const struct identity_credential_c
     struct writer offer = { offer_value, 0, sizeof(offer_value) };
     status_set(why, STATUS_INTERNAL, "The TLS key could not be made.");
     TRY(generate_key(&c->key));
-    TRY(make_offer(c, cfg->offer, &offer));
+    TRY(make_offer(c, cfg, &offer));
     status_set(why, STATUS_UNAVAILABLE, "The wallet's signer did not sign the TLS key.");
     TRY(bind_key(&c->key, cfg, &binding));
     status_set(why, STATUS_INTERNAL, "The TLS key's certificate could not be made.");

@@ -31,6 +31,8 @@ struct identity_credential_cfg {
     uint64_t not_before_unix_s;
     uint32_t lifetime_s; /* 1 to IDENTITY_SPAN_S_MAX. */
     enum identity_offer offer;
+    /* envelope_key_init, if there is an offer. It is passed in so that clients do not link nettle. */
+    RC (*offer_key_init)(struct envelope_key *key);
 };
 
 /* Creates a credential with one reference; *out is NULL on error. The credential has a new P-256

@@ -42,6 +42,7 @@ static RC make_with(struct node *node, const struct identity_signer *signer,
         .not_before_unix_s = node_unix_ms(&node->env) / 1000 - BACKDATE_S,
         .lifetime_s = (uint32_t)config->tls_lifetime_s,
         .offer = config->requires_tee_key ? IDENTITY_OFFER_REQUIRED : IDENTITY_OFFER_OPTIONAL,
+        .offer_key_init = envelope_key_init,
     };
     AUTO(identity_credential_close) struct identity_credential *credential = NULL;
     TRY(identity_credential_make(&credential, &cfg, why));

@@ -435,7 +435,8 @@ static struct identity_credential *offering(enum identity_offer offer, size_t ho
                                                  .host = host,
                                                  .not_before_unix_s = clock_unix_ms() / 1000,
                                                  .lifetime_s = TEST_LIFETIME_S,
-                                                 .offer = offer };
+                                                 .offer = offer,
+                                                 .offer_key_init = envelope_key_init };
     struct identity_credential *credential = NULL;
     struct status why;
     assert_ok(identity_credential_make(&credential, &cfg, &why));
