@@ -111,6 +111,24 @@ def test_a_serving_node_is_unprivileged(make_live_node: Any) -> None:
     assert min(own + 7, 19) in {os.getpriority(os.PRIO_PROCESS, int(task)) for task in tasks}
 
 
+def test_the_master_secret_is_only_between_guard_pages(make_node: Any) -> None:
+    secret = os.urandom(32)
+    node = make_node(MASTER_SECRET_HEX=secret.hex())
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    rows = [line.split() for line in (process / "maps").read_text().splitlines()]
+    areas = [(int(row[0].split("-")[0], 16), int(row[0].split("-")[1], 16), row[1]) for row in rows]
+    guard_edges = {edge for begin, end, access in areas if access == "---p" for edge in (begin, end)}
+    holders = []
+    with open(process / "mem", "rb", buffering=0) as memory:
+        for begin, end, access in areas:
+            # A larger area is a sanitizer's shadow memory. An area may have been unmapped meanwhile.
+            with contextlib.suppress(OSError):
+                is_data = access == "rw-p" and end - begin <= 64 << 20
+                if is_data and secret in os.pread(memory.fileno(), end - begin, begin):
+                    holders.append({begin, end})
+    assert len(holders) == 1 and holders[0] <= guard_edges
+
+
 def test_groups_and_inherited_capabilities_are_dropped(start: Start) -> None:
     node, output = start(["setpriv", "--groups", "4,6",
                           "--inh-caps", "+chown", "--ambient-caps", "+chown"])

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <mbedtls/constant_time.h>
 
@@ -15,17 +16,27 @@ void secret_wipe(void *ptr, size_t len) {
     explicit_bzero(ptr, len);
 }
 
+static size_t guard_bytes(void) {
+    return (size_t)sysconf(_SC_PAGESIZE);
+}
+
+/* The system calls round each length up to whole pages. The guard pages are not locked and take no
+ * memory. A secret costs at most three of the process's mappings (vm.max_map_count). */
 RC secret_init(struct secret *s, size_t len) {
     *s = (struct secret){ 0 };
-    void *p = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    ENSURE(p != MAP_FAILED, NOMEM);
-    *s = (struct secret){ p, len };
-    lock_limit_take(len);
-    if (mlock(p, len) == 0 && madvise(p, len, MADV_DONTDUMP) == 0) {
-        return OK;
+    ENSURE(len > 0 && len <= SIZE_MAX / 2, NOMEM);
+    const size_t mapped_bytes = len + 2 * guard_bytes();
+    uint8_t *mapped = mmap(NULL, mapped_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    ENSURE(mapped != MAP_FAILED, NOMEM);
+    uint8_t *p = mapped + guard_bytes();
+    if (mprotect(p, len, PROT_READ | PROT_WRITE) != 0 || mlock(p, len) != 0 ||
+        madvise(p, len, MADV_DONTDUMP) != 0) {
+        (void)munmap(mapped, mapped_bytes);
+        return ERR(NOMEM);
     }
-    secret_close(s);
-    return ERR(NOMEM);
+    lock_limit_take(len);
+    *s = (struct secret){ p, len };
+    return OK;
 }
 
 void secret_close(struct secret *s) {
@@ -33,7 +44,7 @@ void secret_close(struct secret *s) {
         return;
     }
     secret_wipe(s->ptr, s->len);
-    (void)munmap(s->ptr, s->len);
+    (void)munmap(s->ptr - guard_bytes(), s->len + 2 * guard_bytes());
     lock_limit_give_back(s->len);
     *s = (struct secret){ 0 };
 }

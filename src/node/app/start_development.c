@@ -22,8 +22,7 @@ bool node_start_allows_dev(void) {
     return true;
 }
 
-static RC run_dev(const struct node_args *args, const struct node_config *config,
-                  struct status *why) {
+static RC run_dev(const struct node_args *args, struct node_config *config, struct status *why) {
     AUTO(dev_close) struct dev *dev = NULL;
     TRY(dev_init(&dev, args->dir, config, why));
     TRY(privileges_drop(config, true, why));

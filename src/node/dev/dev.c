@@ -322,7 +322,7 @@ static RC check_app_id(const struct node_config *config, const struct registry *
 
 /* Creates *secret, which the caller owns: from MASTER_SECRET_HEX, else from master.key in a
  * directory given with --dir, else at random. */
-static RC choose_secret(struct dev *dev, const struct node_config *config, struct secret *secret,
+static RC choose_secret(struct dev *dev, struct node_config *config, struct secret *secret,
                         struct status *why) {
     struct rc rc = secret_init(secret, KDF_MASTER_BYTES);
     if (rc.err != E_OK) {
@@ -331,6 +331,7 @@ static RC choose_secret(struct dev *dev, const struct node_config *config, struc
     }
     if (config->has_master_secret) {
         memcpy(secret->ptr, config->master_secret, KDF_MASTER_BYTES);
+        secret_wipe(config->master_secret, sizeof(config->master_secret));
         return OK;
     }
     if (!dev->is_dir_given) {
@@ -410,7 +411,7 @@ static struct state_development describe(const struct dev *dev, const struct nod
     return out;
 }
 
-RC dev_run(struct dev *dev, const struct node_config *config, const char *version, node_run_fn *run,
+RC dev_run(struct dev *dev, struct node_config *config, const char *version, node_run_fn *run,
            struct status *why) {
     dev->version = version;
     dev->generations.dir = dev->is_dir_given || config->has_master_secret ? dev->dir : NULL;

@@ -23,6 +23,7 @@ RC dev_init(struct dev **out, const char *dir, const struct node_config *config,
             struct status *why);
 /* Releases the lock, frees *dev and sets it to NULL. Accepts NULL. */
 void dev_close(struct dev **dev);
-/* Runs the node with `run` until a signal stops it. Prints one line to stdout when the node is ready. */
-RC dev_run(struct dev *dev, const struct node_config *config, const char *version, node_run_fn *run,
+/* Runs the node with `run` until a signal stops it. Prints one line to stdout when the node is ready. Wipes
+ * config->master_secret once it is copied. */
+RC dev_run(struct dev *dev, struct node_config *config, const char *version, node_run_fn *run,
            struct status *why);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -9,6 +11,7 @@
 #include "base/secret.h"
 #include "test.h"
 
+#define PAGE_BYTES ((size_t)sysconf(_SC_PAGESIZE))
 #define LOCKS_MEMORY (!TEST_IS_SANITIZED) /* Under the sanitizers mlock does nothing. */
 
 static void test_lifecycle(void **state) {
@@ -30,6 +33,7 @@ static void test_lifecycle(void **state) {
     }
     assert_err(secret_init(&s, 0), NOMEM);
     assert_err(secret_init(&s, SIZE_MAX / 2), NOMEM);
+    assert_err(secret_init(&s, SIZE_MAX), NOMEM);
     assert_null(s.ptr);
 }
 
@@ -91,6 +95,41 @@ static int run_in_child(int (*body)(void)) {
     return WEXITSTATUS(status);
 }
 
+static const volatile uint8_t *probed;
+
+/* Exits with the byte, or with the number of the signal. */
+static int read_probed(void) {
+    (void)signal(SIGSEGV, _exit);
+    return *probed;
+}
+
+static bool reading_faults(const uint8_t *byte) {
+    probed = byte;
+    return run_in_child(read_probed) == SIGSEGV;
+}
+
+static bool is_mapped(uint8_t *page) {
+    unsigned char is_resident = 0;
+    return mincore(page, 1, &is_resident) == 0;
+}
+
+/* A hole would fault too, but only until something else is mapped there. */
+static void test_guard_pages(void **state) {
+    (void)state;
+    const size_t lens[] = { 1, PAGE_BYTES, PAGE_BYTES + 1 };
+    for (size_t i = 0; i < TEST_ROWS(lens); i++) {
+        struct secret s;
+        assert_ok(secret_init(&s, lens[i]));
+        uint8_t *before = s.ptr - PAGE_BYTES;
+        uint8_t *after = s.ptr + (lens[i] + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+        assert_false(reading_faults(s.ptr));
+        assert_true(is_mapped(before) && reading_faults(s.ptr - 1));
+        assert_true(is_mapped(after) && reading_faults(after));
+        secret_close(&s);
+        assert_false(is_mapped(before) || is_mapped(after));
+    }
+}
+
 static int harden_and_look(void) {
     /* Whether memory can be locked depends on the machine; the rest does not. */
     enum err err = secret_harden_process().err;
@@ -130,7 +169,6 @@ static void test_fails_closed(void **state) {
 }
 
 #define SMALL_LIMIT_BYTES ((size_t)1024 * 1024)
-#define PAGE_BYTES ((size_t)sysconf(_SC_PAGESIZE))
 
 static bool set_small_limit(void) {
     const struct rlimit small = { SMALL_LIMIT_BYTES, SMALL_LIMIT_BYTES };
@@ -191,6 +229,7 @@ int main(void) {
         cmocka_unit_test(test_lifecycle),
         cmocka_unit_test(test_is_not_dumped),
         cmocka_unit_test(test_equal_and_wipe),
+        cmocka_unit_test(test_guard_pages),
         cmocka_unit_test(test_hardening),
 #if LOCKS_MEMORY
         cmocka_unit_test(test_fails_closed),
