@@ -3,6 +3,7 @@ add_subdirectory(fuzz)
 add_subdirectory(fault)
 add_subdirectory(integration)
 add_subdirectory(proofs)
+add_subdirectory(timing)
 if(NOT NOVA_SANITIZE STREQUAL "thread") # The simulator starts no thread.
   add_subdirectory(sim)
   nova_link_quickly(sim)

@@ -1,0 +1,12 @@
+# The program that tests/timing/check runs under valgrind. It is optimized and linked as the node is.
+find_path(valgrind_INCLUDE valgrind/memcheck.h)
+if(NOT valgrind_INCLUDE OR NOT NOVA_SANITIZE STREQUAL "" OR NOT NOVA_ACCELERATE)
+  return()
+endif()
+nova_program(constant_time SOURCES cases.c main.c)
+set_target_properties(constant_time PROPERTIES EXCLUDE_FROM_ALL ON)
+target_include_directories(constant_time SYSTEM PRIVATE ${valgrind_INCLUDE})
+target_link_libraries(constant_time PRIVATE crypto nova_warnings)
+target_link_options(constant_time PRIVATE LINKER:--wrap=nettle_ecdsa_sign)
+nova_accelerate(constant_time)
+nova_optimize_together(constant_time)
