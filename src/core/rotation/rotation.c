@@ -52,12 +52,22 @@ static bool may_keep(const struct rotation *r, const struct rotation_held *held)
            (held->is_provisional || rotation_is_viable(r, held));
 }
 
+/* A member has vouched because it shared the branch of the node's newest generation. It may not share that of the
+ * next, which can be an attacker's, so it must vouch again. */
+static void use(struct rotation *r, struct rotation_held *held) {
+    const bool is_newest = held->entry.number > rotation_newest(r);
+    for (size_t i = 0; is_newest && i < r->own.held_count; i++) {
+        r->own.held[i].is_vouched = false;
+    }
+    held->is_used = true;
+}
+
 void rotation_settle(struct rotation *r) {
     for (size_t i = 0; i < r->own.held_count; i++) {
         struct rotation_held *held = &r->own.held[i];
         if (!held->is_used && rotation_judge(r, held, NULL) == ADOPTION_USE &&
             is_used(r, held->entry.parent_hash) && rotation_hash(r, held->entry.number) == NULL) {
-            held->is_used = true;
+            use(r, held);
         }
     }
     for (size_t i = r->own.held_count; i > 0; i--) {

@@ -548,6 +548,44 @@ static void test_branches_with_approval(void **state) {
     assert_false(adoption_accepts_lost_version(&history, 1, 3));
 }
 
+/* Node b, which sees no entry, hears a member that uses this secret and its ancestors. */
+static void carry(size_t secret) {
+    start(&a);
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[secret]));
+    rotation_note_chain(&a.r, &chain);
+    ask(&b, &a);
+    assert_true(b.has[secret]);
+}
+
+static void test_the_real_generation_is_not_carried_to_a_false_branch(void **state) {
+    (void)state;
+    b.r.requires_approval = true;
+    rotation_note_chain(&b.r, &chain);
+    append_child(1, 0);
+    append_child(2, 0); /* The real one. */
+    append_child(3, 1);
+    carry(3);
+    carry(2);
+    rotation_note_chain(&b.r, &chain);
+    assert_int_equal(rotation_newest(&b.r), 3);
+    assert_false(b.has[2]);
+}
+
+static void test_a_generation_that_awaits_its_parent_is_not_carried(void **state) {
+    (void)state;
+    b.r.requires_approval = true;
+    rotation_note_chain(&b.r, &chain);
+    append_child(1, 0);
+    append_child(2, 1); /* The real one. */
+    append_child(3, 0);
+    carry(3);
+    carry(2);
+    b.r.own.held[0].is_ready = false; /* As after its eviction, and a deceived member's offer. */
+    rotation_note_chain(&b.r, &chain);
+    assert_int_equal(rotation_newest(&b.r), 3);
+    assert_false(b.has[2]);
+}
+
 static void test_a_sibling_that_arrived_early_is_dropped(void **state) {
     (void)state;
     assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
@@ -628,6 +666,8 @@ int main(void) {
         cmocka_unit_test_setup(test_a_lost_version_may_have_a_missing_generation, setup),
         cmocka_unit_test_setup(test_recovery_accepts_the_lower_branch_last, setup),
         cmocka_unit_test_setup(test_branches_with_approval, setup),
+        cmocka_unit_test_setup(test_the_real_generation_is_not_carried_to_a_false_branch, setup),
+        cmocka_unit_test_setup(test_a_generation_that_awaits_its_parent_is_not_carried, setup),
         cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
         cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
         cmocka_unit_test_setup(test_pin, setup),
