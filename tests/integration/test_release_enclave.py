@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 
 from harness import DEADLINE_S, ROOT, plain_environment, program
+from scenario import ctl
 
 sys.path.append(str(ROOT / "tools/release"))
 
@@ -125,6 +126,12 @@ def test_what_init_cannot_start_is_refused(tmp_path: Path, names: list[str], com
     blobs = eif_pack.read_blobs(write_blobs(tmp_path / "blobs"))
     with pytest.raises(Failure, match=message):
         eif_pack.ramdisks(blobs, write_root(tmp_path / "root", names, 0o755), [command], {"A": value})
+
+
+def write_anchor(folder: Path, registry: str) -> Path:
+    folder.mkdir(exist_ok=True)
+    ctl("anchor", "add", OTHER, "--registry", registry, "--kms-app-id", 1, "--anchor-dir", folder)
+    return folder / f"84532-{registry}-1"
 
 
 class Clone:
@@ -239,6 +246,8 @@ class World:
 @pytest.fixture
 def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
           capsys: pytest.CaptureFixture[str]) -> World:
+    write_anchor(tmp_path / "anchors", REGISTRY)
+    monkeypatch.setenv("NOVAKMS_ANCHOR_DIR", str(tmp_path / "anchors"))
     return World(tmp_path.resolve(), monkeypatch, capsys)
 
 
@@ -290,7 +299,10 @@ def test_another_cluster_fails_for_both(approved: World, argument: dict[str, str
     operator.set(**argument)
     commit = operator.commit()
     assert "for another cluster" in operator.run(status=4)
-    assert "for another cluster" in custodian.run("--commit", commit, status=4)
+    for out in "verified.eif", "new.eif":
+        report = custodian.run("--commit", commit, "--out", out, status=4)
+        assert "FAILED contracts" in report and "--out" not in report
+        assert out == "new.eif" or "for another cluster" in report
     assert (operator.images(), custodian.images()) == before
     operator.run("--out", "other.eif")
 
@@ -367,6 +379,7 @@ def test_a_custodian_reviews_once_and_then_needs_one_command(world: World) -> No
     for words in asked, [*asked, "--reviewed", head]:
         assert "may lack security fixes" in custodian.run(*words, status=3)
     custodian.accept(*asked, "--out", "rollback.eif")
+    custodian.run(*asked, "--previous", "verified.1.eif.json")
 
 
 @pytest.mark.parametrize("name,old,new,messages", [
@@ -407,6 +420,31 @@ def test_unreviewed_code_is_never_run(world: World, name: str) -> None:
 def test_a_custodian_refuses_other_contracts(world: World, argument: dict[str, str]) -> None:
     world.operator.set(**argument)
     assert "may have an administrator" in world.custodian.run(*world.operator.release(), status=4)
+
+
+def test_only_the_custodians_own_file_names_the_cluster(world: World, tmp_path: Path) -> None:
+    custodian, asked = world.custodian, world.operator.release()
+    asked += ["--accept", re.findall(r"--accept (0x\w+)", custodian.run(*asked, status=3))[0]]
+    own, = (tmp_path / "anchors").iterdir()
+    other = write_anchor(own.parent, GENERATIONS)
+    assert "NOT CHECKED contracts" in custodian.run(*asked, status=3)
+    assert "for another cluster" in custodian.run(*asked, "--anchor", str(other), status=4)
+    own = own.rename(tmp_path / own.name)
+    origin = {"chain_id": 84532, "app_registry": REGISTRY, "kms_app_id": 1}
+    custodian.write("kms.origin", json.dumps(origin))
+    assert "for another cluster" in custodian.run(*asked, status=4)  # The anchor comes first.
+    other.unlink()
+    assert "ok contracts those of kms.origin" in custodian.run(*asked, "--out", "first.eif")
+    custodian.write("kms.origin", json.dumps({**origin, "chain_id": 1}))
+    assert "chain is not 1" in custodian.run(*asked, "--origin", "kms.origin", status=4)
+    assert "not an anchor" in custodian.run(*asked, "--anchor", "kms.origin", status=1)
+    assert "not an origin file" in custodian.run(*asked, "--origin", str(own), status=1)
+    assert "may not be your own" in custodian.run(*asked, "--origin", "Dockerfile", status=1)
+    (custodian.path / "kms.origin").unlink()
+    assert "NOT CHECKED contracts" in custodian.run(*asked, status=3)
+    assert "ok contracts" in custodian.run(*asked, "--anchor", str(own))
+    report = custodian.run(*asked)
+    assert "unchanged contracts" in report and not re.search("ok (contracts|cluster)", report)
 
 
 def test_the_operators_commit_is_no_release(world: World, tmp_path: Path) -> None:

@@ -32,6 +32,7 @@ USUAL_OPTIONS = ("reboot=k panic=30 pci=off nomodules console=ttyS0 i8042.noaux 
                  "i8042.dumbkbd random.trust_cpu=on").split()
 NO_SOURCES = ("there are no chain sources, and a plain enclave has no Helios: run novakmsctl cluster "
               "init with --chain-sources")
+NAME_CLUSTER = "name your cluster with --anchor FILE, or --origin with the file of your first sync"
 # The vsock driver of AWS's earlier kernels leaks memory, and can deadlock under load. All nodes have the
 # same kernel and a similar load, so they would fail together.
 KERNEL_MIN = 6, 6, 62
@@ -45,6 +46,13 @@ class Built(NamedTuple):
     command: list[str]
     env: dict[str, str]
     packages: dict[str, str]
+
+
+class Identity(NamedTuple):
+    """The custodian's cluster, and the file that names it."""
+
+    path: Path
+    roots: trust_roots.Roots
 
 
 def build(source: Path, target: str, folder: Path) -> Built:
@@ -117,8 +125,9 @@ def check_protections(built: Built, record: Record) -> Check:
                    "chain sources, approval, the enclave key, no legacy code")
 
 
-def check_contracts(record: Record) -> Check:
-    """Other tools ask for the secret's origin only if the node's contracts belong together like this."""
+def check_contracts(record: Record, identity: Identity | None, is_unchanged: bool) -> Check:
+    """Anybody can deploy an AppRegistry, and own every app id there. Other tools ask for the secret's
+    origin only if the node's contracts are those that the registry creates."""
     registry = bytes.fromhex("".join(record.trusts.get("NovaAppRegistry", []))[2:])
     wanted = {"app id": "1"}
     for nonce, label in enumerate(("KMSRegistry", "KMSGenerations"), 1):
@@ -126,7 +135,16 @@ def check_contracts(record: Record) -> Check:
         wanted[label] = "0x" + keccak.new(digest_bits=256, data=creation).hexdigest()[-40:]
     problems = [f"{label} is not {value}, so the registry may have an administrator"
                 for label, value in wanted.items() if record.trusts.get(label) != [value]]
-    return verdict("contracts", problems, "those that AppRegistry creates")
+    if identity:
+        problems += [f"{label} is not {value[0]}, as in {identity.path}: it is for another cluster"
+                     for label, value in identity.roots.items() if record.trusts.get(label) != value]
+        return verdict("contracts", problems, f"those of {identity.path}")
+    if problems:
+        return Check("contracts", FAILED, problems)
+    if is_unchanged:
+        return Check("contracts", "unchanged", ["since your last verification", NAME_CLUSTER])
+    return Check("contracts", NOT_CHECKED, [
+        "they may be another cluster's, whose owner would get every key", NAME_CLUSTER])
 
 
 def check_kernel(blobs: eif_pack.Blobs) -> Check:
@@ -150,7 +168,7 @@ def check_code(repository: Repository, reviewed: str, commit: str, previous: Rec
             f"nothing was built, because {reviewed} does not contain {previous.reviewed},",
             "which you verified last, so it may lack security fixes",
             "add --reviewed with that release or a later one",
-            "for a deliberate rollback, use another --out"])
+            "for a deliberate rollback, add --previous with your record of that older release"])
     if changed := repository.changed_code(reviewed, commit):
         return Check("code", NOT_CHECKED, [
             f"nothing was built, because the commit has other code than {reviewed}:",
@@ -250,6 +268,9 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--self-test", action="store_true")
     for name in "--out", "--previous", "--compare":
         parser.add_argument(name, type=Path)
+    cluster = parser.add_mutually_exclusive_group()
+    for name in "--anchor", "--origin":
+        cluster.add_argument(name, type=Path)
     for name in "--measurement", "--pin", "--accept":
         parser.add_argument(name, type=hash_argument)
     for name in "--commit", "--reviewed":
@@ -266,6 +287,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
         parser.error("--self-test builds HEAD, and takes only --blobs and --out")
     if not options.verifies and (options.reviewed or options.remote or options.accept):
         parser.error("--reviewed, --from and --accept need --commit")
+    if not options.verifies and (options.anchor or options.origin):
+        parser.error("--anchor and --origin need --commit")
     if options.compare and not options.measurement:
         parser.error("--compare needs --measurement")
     # A custodian's default is not the operator's, so a copy of the operator's record is never trusted.
@@ -285,12 +308,42 @@ def read_previous(repository: Repository, options: argparse.Namespace) -> Record
     return Record.read(path)
 
 
+def read_identity(repository: Repository, options: argparse.Namespace) -> Identity | None:
+    anchor, origin = options.anchor, options.origin
+    if not anchor and not origin:
+        anchors = enclave_record.find_anchors()
+        if len(anchors) == 1:
+            anchor = anchors[0]
+        elif not anchors and os.path.lexists("kms.origin"):
+            origin = Path("kms.origin")
+        else:  # An image for one of several clusters could be submitted to another.
+            return None
+    if repository.is_tracked(anchor or origin):
+        raise Failure(f"{anchor or origin} is part of the checked-out commit, so it may not be your own")
+    roots = enclave_record.read_anchor(anchor) if anchor else enclave_record.read_origin(origin)
+    if roots is None:
+        raise Failure(f"{anchor} is not an anchor: copy it from ~/.novakms/anchors, and keep its name")
+    return Identity(anchor or origin, roots)
+
+
+def check_identity(record: Record, identity: Identity | None, previous: Record | None,
+                   options: argparse.Namespace) -> list[Check]:
+    compared = [check_cluster(record.trusts, previous.trusts)] if previous else []
+    if not options.verifies:
+        return compared
+    failed = [check for check in compared if check.result != OK]
+    is_unchanged = bool(previous and previous.is_verified and not failed
+                        and not (options.previous and previous.measurement == record.measurement))
+    return [check_contracts(record, identity, is_unchanged), *(compared if identity else failed)]
+
+
 def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
     refusal = "NOT VERIFIED" if options.verifies else "NOT WRITTEN"
     if options.verifies and repository.is_tracked(options.blobs):
         raise Failure(f"{options.blobs} is part of the checked-out commit: take the blobs from AWS")
     blobs = eif_pack.read_blobs(options.blobs)
     previous = read_previous(repository, options)
+    identity = read_identity(repository, options) if options.verifies else None
     theirs = Record.read(options.compare) if options.compare else None
     commit = repository.resolve(options.commit or "HEAD", options.remote or "origin")
     kernel, checks = check_kernel(blobs), []
@@ -316,13 +369,12 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
     record = pack(built, blobs, commit, arguments.get("SNAPSHOT", ""), work / "image")
     print_report(record, previous, options.self_test)
     checks += [] if options.self_test else [check_protections(built, record)]
-    checks += [check_contracts(record)] if options.verifies else []
+    checks += check_identity(record, identity, previous, options)
     checks += [check_measurement(record, options.measurement, theirs)] if options.measurement else []
-    checks += [check_cluster(record.trusts, previous.trusts)] if previous else []
     checks += [check_pin(record.trusts, options.pin)] if options.pin else []
     checks += [check_review(built, record, previous, options)] if options.verifies else []
     if status := conclude(checks, refusal):
-        if any(check[:2] == ("cluster", FAILED) for check in checks):
+        if not options.verifies and any(check[:2] == ("cluster", FAILED) for check in checks):
             say("Each cluster needs its own --out.")
         return status
     if options.verifies:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The record beside an enclave image file: its measurement, its inputs and what it trusts."""
+"""The record beside an enclave image file: its measurement, its inputs and what it trusts. Also the
+other files by which a custodian knows their cluster."""
 import dataclasses
 import filecmp
 import hashlib
@@ -77,6 +78,32 @@ class Record:
         ours, theirs = self.inputs(), other.inputs()
         return [f"{name}: yours is {ours.get(name, 'missing')}, theirs {theirs.get(name, 'missing')}"
                 for name in differing(theirs, ours)]
+
+
+def read_anchor(path: Path) -> trust_roots.Roots | None:
+    """Returns the cluster of a file that `novakmsctl anchor add` has written, or else None."""
+    found = re.fullmatch(r"([0-9]+)-(0x[0-9a-f]{40})-([0-9]+)", path.name)
+    if not found or b"anchor set" not in map(bytes.strip, path.read_bytes().lower().splitlines()):
+        return None
+    return {"chain": [found[1]], "NovaAppRegistry": [found[2]], "app id": [found[3]]}
+
+
+def find_anchors() -> list[Path]:
+    """Looks where novakmsctl does; under sudo, for the user who called it."""
+    folder = os.getenv("NOVAKMS_ANCHOR_DIR") or f"~{os.getenv('SUDO_USER', '')}/.novakms/anchors"
+    return sorted(filter(read_anchor, Path(os.path.expanduser(folder)).glob("*")))
+
+
+def read_origin(path: Path) -> trust_roots.Roots:
+    """Returns the cluster that an origin file names, without checking its proof."""
+    names = {"chain": "chain_id", "NovaAppRegistry": "app_registry", "app id": "kms_app_id"}
+    with open(path, "rb") as file:
+        text = file.read(BYTES_MAX)
+    try:
+        stored = json.loads(text)
+        return {label: [str(stored[name]).lower()] for label, name in names.items()}
+    except (ValueError, LookupError, TypeError, RecursionError):
+        raise Failure(f"{path} is not an origin file, such as kms.origin") from None
 
 
 def path_of(image: Path) -> Path:
