@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """A custodian who follows `custodian sync` loses no share. The tests are one story: a missing medium, a
-rotation, and an upgrade."""
+rotation, an upgrade, and a total loss."""
 import contextlib
 import json
 import re
 import shutil
 import subprocess
+import types
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
+from approvals import Intruder, call
 from devnet_chain import KMS_APP_ID
 from harness import DEADLINE_S, eventually, program
 from test_anchor import APPROVAL_LINES, relay_shares, without
@@ -167,6 +169,27 @@ def test_code_does_not_confirm_its_own_approval(world: World, users: list[User])
     assert code not in user.anchor()
 
 
+def test_only_a_node_with_the_folders_secrets_confirms_an_approval(world: World,
+                                                                   users: list[User]) -> None:
+    """The witness stands for a genuine node whose secret, and so whose approvals, the owner controls."""
+    user, code = users[2], world.measurement(2)
+    user.approve(code)
+    listed = call(world.cluster, 1, "ApprovalService/ListApprovals")
+    listed.approvals[0].approved_until_unix_s = 2**40
+    report = call(world.cluster, 1, "RotationService/GetRotation")
+    with world.intruder(1) as witness, world.intruder(2) as new:
+        relay_shares(world, new, lambda text: without(APPROVAL_LINES + "|text-tag", text))
+        witness.handlers = {**world.relays("NodeService/GetStatus"),
+                            "ListApprovals": lambda _: listed, "GetRotation": lambda _: report}
+        for root, uses_newest in (b"\1" * 32, True), (world.hash, False), (world.hash, True):
+            listed.master_secret_hash, report.held[0].is_used = root, uses_newest
+            user.run(*SYNC, code=None)
+            user.fetch()
+            assert (user.anchor()[code] is None) == (root == world.hash and uses_newest)
+    user.approve(code, "--withdraw")
+    user.anchor("remove", code)
+
+
 def test_an_interrupted_sync_is_repeated_beside_an_old_node(world: World, users: list[User]) -> None:
     first, code = users[0], world.measurement(2)
     first.approve(code)
@@ -180,3 +203,43 @@ def test_an_interrupted_sync_is_repeated_beside_an_old_node(world: World, users:
         read_until(output, "You can interrupt")
     assert first.anchor()[code] is None
     assert "approve 0xMEASUREMENT --identity KEY --text" in users[2].run(*SYNC, code=1).stdout
+
+
+def test_the_owner_cannot_keep_former_code_in_an_anchor(world: World, users: list[User]) -> None:
+    """That code would issue the next generation's shares to its own list of custodians."""
+    (first, second, _), cluster = users, world.cluster
+    old, current, coming = map(world.measurement, (1, 2, 4))
+    second.run(*SYNC, code=None)
+    assert list(second.anchor()) == [old, current]
+    cluster.await_voters()
+    cluster.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, 1)
+    cluster.kill(1)  # Its instance stays listed.
+    cluster.await_voters(2)
+    assert json.loads(second.run(*SYNC, "--json", code=None).stdout)["dropped"] == [old]
+
+    eventually("a rotation starts", lambda: json.loads(second.run(
+        "rotate", "--json", "--yes", "--generation", 2, "--identity", cluster.net.dir / "owner.key",
+        code=None).stdout or "{}").get("pending"), every_s=0.5)
+    cluster.net.platform("enrollVersion(uint256,string,bytes32,string)", KMS_APP_ID, "again", old, "")
+    first.anchor("add", coming)
+    second.anchor("add", f"{old},{coming}")  # As after a rollback, it follows the issuing code.
+    for user in first, second:
+        assert f"The superseded code {old} is removed" in user.run(*SYNC, code=None).stdout
+        assert user.share(2).exists() and list(user.anchor()) == [current, coming]
+
+
+def test_no_share_goes_to_accepted_code_for_another_registry(world: World, users: list[User]) -> None:
+    cluster = world.cluster
+    status = call(cluster, 2, "NodeService/GetStatus")
+    state = call(cluster, 2, "RecoveryService/GetRecovery")
+    cluster.kill(2)
+    for node in cluster.net.nodes:
+        cluster.net.stop_on_chain(node)
+    no_nodes: Any = types.SimpleNamespace(net=cluster.net, numbers=[])
+    with contextlib.closing(Intruder(no_nodes, 2, "version-2")) as collector:
+        collector.handlers = {"GetStatus": lambda _: status, "GetRecovery": lambda _: state}
+        status.wallet = state.collector = bytes.fromhex(collector.node["wallet"][2:])
+        status.serving, status.master_secret_hash, state.is_waiting = False, bytes(32), True
+        status.app_registry = b"\7" * 20
+        assert "chain, app id and app registry" in users[0].give(generation=1, code=None).stderr
+        assert not collector.other_calls

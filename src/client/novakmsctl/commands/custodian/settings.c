@@ -226,6 +226,14 @@ enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
     return ids != NULL || share->is_new ? CTL_SHARE_NEW : CTL_SHARE_UNCHANGED;
 }
 
+bool ctl_settings_has_rotated(const struct ctl_settings *settings,
+                              const struct ctl_receipt *receipt) {
+    const struct search last = search_for_remembered(settings);
+    return receipt->pending.id[0] != '\0' ||
+           (receipt->current.id[0] != '\0' && last.has_hash &&
+            !generation_hash_equal(last.hash, receipt->current.hash));
+}
+
 struct newest {
     struct search remembered;
     const uint8_t *fetched;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What custodian sync remembers about a cluster, in a file beside its anchor: the key, the folder, the RPC
- * server, and the last shares, generation and version. Nothing in it decides which code is accepted.
+ * server, and the last shares, generation and version. Nothing in it makes code accepted.
  * Each function prints any error. One thread. */
 #pragma once
 
@@ -35,6 +35,9 @@ enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };
 /* Compares a fetched share with those of the last successful sync. */
 enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
                                          const struct ctl_saved_share *share);
+/* Returns true if the fetch has saved a pending share, or one of another generation than the last successful sync. */
+bool ctl_settings_has_rotated(const struct ctl_settings *settings,
+                              const struct ctl_receipt *receipt);
 /* Writes the completed options and the receipt's shares to the file, unless it has them. Returns false on an error. */
 bool ctl_settings_save(struct ctl_settings *settings, const struct ctl_options *o,
                        const struct ctl_receipt *receipt);

@@ -85,23 +85,46 @@ static RC read_inventory(struct sync *s, struct status *why) {
     return chain_read_inventory(chain, &s->inventory, why);
 }
 
-enum standing { NOT_ENROLLED, RETIRED, LIVE };
+/* Several versions can have the same code. */
+struct standing {
+    bool is_live;     /* One of them is not revoked. */
+    bool was_revoked; /* One of them is. */
+};
 
-/* Several versions can have the same code. A revocation with active instances may be a mistake, and be undone. */
-static enum standing standing_of(const struct chain_inventory *inventory, const uint8_t *code) {
-    enum standing standing = NOT_ENROLLED;
-    for (uint64_t id = 1; standing != LIVE && id <= inventory->app.latest_version_id; id++) {
+static struct standing standing_of(const struct chain_inventory *inventory, const uint8_t *code) {
+    struct standing standing = { 0 };
+    for (uint64_t id = 1; id <= inventory->app.latest_version_id; id++) {
         const struct abi_version *version = &inventory->versions[id - 1];
-        if (!span_equal((struct span){ version->code_measurement.bytes, ABI_WORD_BYTES },
-                        (struct span){ code, ATTESTATION_MEASUREMENT_BYTES })) {
-            continue;
-        }
-        standing = version->status == AUTH_VERSION_REVOKED ? RETIRED : LIVE;
-        for (size_t i = 0; i < inventory->active.count; i++) {
-            standing = inventory->active.at[i].version_id == id ? LIVE : standing;
+        if (span_equal((struct span){ version->code_measurement.bytes, ABI_WORD_BYTES },
+                       (struct span){ code, ATTESTATION_MEASUREMENT_BYTES })) {
+            standing.is_live = standing.is_live || version->status != AUTH_VERSION_REVOKED;
+            standing.was_revoked = standing.was_revoked || version->status == AUTH_VERSION_REVOKED;
         }
     }
     return standing;
+}
+
+/* `kind` is an adjective for the removed code. */
+static enum ctl_exit drop(struct sync *s, const struct ctl_anchor_change *change,
+                          const char *kind) {
+    struct ctl_trust *trust = s->options.trust;
+    if (change->measurements.count > 0 &&
+        !ctl_anchor_change(&s->options, &trust->cluster, change, &trust->anchor)) {
+        return CTL_OTHER;
+    }
+    trust->accepted = trust->anchor.accepted;
+    for (size_t i = 0; i < change->measurements.count; i++) {
+        char hex[3 + 2 * ATTESTATION_MEASUREMENT_BYTES];
+        (void)ctl_hex_text(
+            (struct span){ change->measurements.at[i], ATTESTATION_MEASUREMENT_BYTES }, hex);
+        if (!s->options.json) {
+            printf("The %s code %s is removed from your anchor.\n", kind, hex);
+        }
+        if (json_array_append_new(s->dropped, json_string(hex)) != 0) {
+            return ctl_json_print(NULL);
+        }
+    }
+    return CTL_DONE;
 }
 
 static enum ctl_exit drop_revoked(struct sync *s) {
@@ -111,12 +134,13 @@ static enum ctl_exit drop_revoked(struct sync *s) {
     s->progress.live_count = 0;
     s->awaits_code = false;
     for (size_t i = 0; i < trust->accepted.count; i++) {
-        const enum standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
-        s->progress.live_count += standing == LIVE ? 1 : 0;
+        const struct standing standing = standing_of(&s->inventory, trust->accepted.at[i]);
+        const bool is_retired = standing.was_revoked && !standing.is_live;
+        s->progress.live_count += standing.is_live ? 1 : 0;
         const bool lapses = ctl_trust_lapses(trust, trust->accepted.at[i]);
-        s->awaits_code = s->awaits_code || (standing == LIVE && lapses);
-        has_successor = has_successor || (standing != RETIRED && !lapses);
-        if (standing == RETIRED) {
+        s->awaits_code = s->awaits_code || (standing.is_live && lapses);
+        has_successor = has_successor || (!is_retired && !lapses);
+        if (is_retired) {
             memcpy(change.measurements.at[change.measurements.count++], trust->accepted.at[i],
                    ATTESTATION_MEASUREMENT_BYTES);
         }
@@ -126,23 +150,26 @@ static enum ctl_exit drop_revoked(struct sync *s) {
     if (s->keeps_revoked) {
         return CTL_DONE;
     }
-    if (change.measurements.count > 0 &&
-        !ctl_anchor_change(&s->options, &trust->cluster, &change, &trust->anchor)) {
-        return CTL_OTHER;
+    return drop(s, &change, "revoked");
+}
+
+/* Earlier code would issue shares of the new generation to its own list of custodians. A rotation requires it to be
+ * revoked, but the registry's owner can enroll it again, so the anchor's own order decides too. */
+static enum ctl_exit drop_superseded(struct sync *s, const uint8_t *issuer) {
+    const struct ctl_anchor *anchor = &s->options.trust->anchor;
+    const size_t issuer_idx = ctl_anchor_find(anchor, issuer);
+    struct ctl_anchor_change change = { .kind = CTL_ANCHOR_REMOVE };
+    if (issuer_idx == anchor->accepted.count || anchor->until_unix_s[issuer_idx] != 0) {
+        return CTL_DONE; /* Only a lasting entry replaces others. */
     }
-    trust->accepted = trust->anchor.accepted;
-    for (size_t i = 0; i < change.measurements.count; i++) {
-        char hex[3 + 2 * ATTESTATION_MEASUREMENT_BYTES];
-        (void)ctl_hex_text(
-            (struct span){ change.measurements.at[i], ATTESTATION_MEASUREMENT_BYTES }, hex);
-        if (!s->options.json) {
-            printf("The revoked code %s is removed from your anchor.\n", hex);
-        }
-        if (json_array_append_new(s->dropped, json_string(hex)) != 0) {
-            return ctl_json_print(NULL);
+    for (size_t i = 0; i < anchor->accepted.count; i++) {
+        const uint8_t *code = anchor->accepted.at[i];
+        if (i < issuer_idx || (i > issuer_idx && standing_of(&s->inventory, code).was_revoked)) {
+            memcpy(change.measurements.at[change.measurements.count++], code,
+                   ATTESTATION_MEASUREMENT_BYTES);
         }
     }
-    return CTL_DONE;
+    return drop(s, &change, "superseded");
 }
 
 /* ---- The cluster ---- */
@@ -241,12 +268,16 @@ static enum ctl_exit fetch_and_confirm(struct sync *s) {
     /* A fetch that failed may still have saved a share. */
     note_share(s, &s->receipt.current);
     note_share(s, &s->receipt.pending);
+    const struct ctl_node *issuer = s->receipt.node;
+    if (fetched == CTL_DONE && ctl_trust_lapses(o->trust, issuer->measurement)) {
+        ctl_vouch_collect(o, s->nodes, &s->approved); /* The folder may have been empty before. */
+        CTL_TRY(ctl_vouch_confirm(o, issuer, &s->approved));
+    }
+    if (ctl_settings_has_rotated(&s->settings, &s->receipt)) {
+        CTL_TRY(drop_superseded(s, issuer->measurement));
+    }
     CTL_TRY(fetched);
     s->options.origin = NULL; /* It is proved, and its code may leave the anchor during a wait. */
-    if (!client_measurements_have(&s->approved, s->receipt.node->measurement)) {
-        return CTL_DONE;
-    }
-    CTL_TRY(ctl_vouch_confirm(o, s->receipt.node, &s->approved));
     return drop_revoked(s);
 }
 

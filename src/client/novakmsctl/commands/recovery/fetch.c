@@ -315,7 +315,6 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                      strerror(fits ? errno : ENAMETOOLONG));
         return false;
     }
-    hex_encode((struct span){ text->digests[text->number - 1], SHA256_BYTES }, fetched->saved.id);
     fetched->saved.is_new = access(place->share, F_OK) != 0;
     if (!is_free(f, dir, fetched, share, &keeps_text)) {
         return false;
@@ -325,8 +324,13 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                  "folder with your second copy.",
                  place->share);
     }
-    return (keeps_text || write_one(place->text, span_str(answer->text))) &&
-           write_one(place->share, (struct span){ answer->share.data, answer->share.len });
+    if (!(keeps_text || write_one(place->text, span_str(answer->text))) ||
+        !write_one(place->share, (struct span){ answer->share.data, answer->share.len })) {
+        return false;
+    }
+    hex_encode((struct span){ text->digests[text->number - 1], SHA256_BYTES }, fetched->saved.id);
+    memcpy(fetched->saved.hash, share_text_secret(text), sizeof(fetched->saved.hash));
+    return true;
 }
 
 /* ---- The share ---- */
@@ -655,7 +659,10 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes,
     f->dir = ctl_path(o->out, f->dir_buffer);
     const enum ctl_exit code = connect_and_fetch(f, &key);
     if (code != CTL_DONE && receipt != NULL) {
-        receipt->has_forked = f->has_forked;
+        *receipt = (struct ctl_receipt){ .node = f->node,
+                                         .current = f->current.saved,
+                                         .pending = f->pending.saved,
+                                         .has_forked = f->has_forked };
     }
     CTL_TRY(code);
     if (receipt != NULL) {

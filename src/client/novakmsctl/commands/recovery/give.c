@@ -223,6 +223,16 @@ struct gift {
     bool is_confirmed;       /* --confirm-generation names the node's newest generation. */
 };
 
+/* A registry can list a node that reads another. Releases up to 0.4.0 do not name theirs. */
+static bool is_for_other_cluster(const struct gift *gift) {
+    const Novakms__V1__GetStatusResponse *status = ctl_node_status(gift->node);
+    const struct ctl_cluster own = ctl_cluster_of_options(gift->options);
+    return status == NULL || status->chain_id != own.chain_id ||
+           status->kms_app_id != own.kms_app_id ||
+           (status->app_registry.len != 0 &&
+            !span_equal(span_of(status->app_registry), wallet_span(&own.app_registry)));
+}
+
 /* The node must wait for the secret of this share. */
 static bool check_node(const struct gift *gift) {
     const struct share_text *text = &gift->share->file->fields;
@@ -233,6 +243,12 @@ static bool check_node(const struct gift *gift) {
                      (struct span){ text->secret_hash, sizeof(text->secret_hash) }))) {
         ctl_complain("%s waits for another secret, or has another KMSRegistry, than the share's "
                      "text names. Nothing was given.",
+                     gift->node->server);
+        return false;
+    }
+    if (is_for_other_cluster(gift)) {
+        ctl_complain("%s does not report this cluster's chain, app id and app registry. Start "
+                     "nodes that were built for them. Nothing was given.",
                      gift->node->server);
         return false;
     }

@@ -27,6 +27,7 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
 /* A share that is now in the folder. */
 struct ctl_saved_share {
     char id[HEX_TEXT_BYTES(SHA256_BYTES)]; /* Its public digest. Empty: there is no share. */
+    uint8_t hash[GENERATION_HASH_BYTES];   /* Of its secret. */
     bool is_new;                           /* The folder lacked its file. */
 };
 
@@ -43,7 +44,8 @@ struct ctl_receipt {
     json_t *obsolete;   /* The paths of the shares to destroy. The caller owns the array. */
     struct status keep; /* Unless it is OK, it completes "Keep your older shares ...". */
 };
-/* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result, and leaves the anchor alone. */
+/* Like ctl_recovery_fetch, but fills a zeroed receipt instead of printing the result, and leaves the anchor alone.
+ * After an error, only node, current, pending and has_forked are set. */
 enum ctl_exit ctl_recovery_fetch_quietly(const struct ctl_options *o, struct ctl_nodes *nodes,
                                          struct ctl_receipt *receipt);
 /* Like ctl_recovery_check, but prints only the first problem, as an error. Other custodians' shares do not count.
