@@ -112,7 +112,7 @@ void replica_own_state(const struct replica *r, const struct store *s,
                                    .head_unix_ms = r->head_unix_ms,
                                    .unix_ms = now->unix_ms,
                                    .in_service = r->in_service,
-                                   .kms_generations = r->cfg.kms_generations,
+                                   .cluster = r->cfg.cluster,
                                    .start_wait_ms = start_told_wait_ms(r, now->mono_ms) };
     memcpy(out->incarnation, store_writer(s), STORE_WRITER_BYTES);
     memcpy(out->secret_hash, r->secret_hash, REPLICA_HASH_BYTES);

@@ -17,6 +17,7 @@
  * several entries, and only the latest counts. */
 #pragma once
 
+#include "adoption/cluster.h"
 #include "adoption/data.h"
 #include "base/status.h"
 #include "base/wallet.h"
@@ -77,7 +78,7 @@ struct replica_cfg {
     /* Nothing is collected while the list of members is older than this, because a member may have
      * returned meanwhile (R3). 0: no limit, for members that never change. */
     uint32_t members_age_max_ms;
-    struct wallet kms_generations; /* Only copied into struct replica_state. */
+    struct adoption_cluster cluster; /* Only copied into struct replica_state. */
     /* Writes replica_state.generation_hash for the secret with the hash `root`. May be NULL. */
     void (*generation_cb)(void *ctx, const uint8_t *root, uint8_t *out);
     void *ctx;
@@ -197,7 +198,7 @@ struct replica_state {
     struct voter_set voter_set;
     bool tells_hold;                  /* In a message: the sender's release has holds. */
     uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: the sender serves data. */
-    struct wallet kms_generations;    /* The sender's KMSGenerations contract; zero: none. */
+    struct adoption_cluster cluster;  /* What the sender was built for. */
     /* Of the sender's newest generation in use. All zero: not reported. */
     uint8_t generation_hash[REPLICA_HASH_BYTES];
 };

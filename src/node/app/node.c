@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "crypto/mbed.h"
 #include "crypto/random.h"
+#include "registry/deployment.h"
 #include "state/moment.h"
 #include "state/owner.h"
 
@@ -117,6 +118,9 @@ static RC make_parts(struct node *node, struct registry **source) {
         .sources = node->env.cfg->chain.sources,
         .kms_registry = config->kms_registry,
         .kms_generations = config->kms_generations,
+        .app_registry = config->nova_app_registry,
+        .is_on_app_registry =
+            deployment_is_paired(&config->nova_app_registry, &config->kms_registry),
         .value_bytes_max = config->value_bytes_max,
         .served = &config->served,
         .rate_limit_per_minute = config->rate_limit_per_minute,

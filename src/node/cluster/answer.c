@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PeerService's lifecycle, and the check of generations that all its methods share (answer.h). */
+/* PeerService's lifecycle, and the check of contracts and generations that all its methods share (answer.h). */
 #include "cluster/answer.h"
 
 #include <stdlib.h>
@@ -25,17 +25,17 @@ void peer_fail_nomem(struct rpc_call *call) {
 }
 
 bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender) {
-    return wallet_equal(&sender->kms_generations, &peer->cfg.shared->kms_generations);
+    return wallet_equal(&sender->cluster.kms_generations, &peer->cfg.shared->kms_generations);
 }
 
 bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
                            const struct replica_state *sender) {
     const struct state_shared *shared = peer->cfg.shared;
     const struct dispatch_caller *caller = rpc_call_context(call);
-    const atomic_bool *is_required = shared->requires_generations;
+    const char *fault = peer_cluster_fault(shared, &sender->cluster);
     struct status why;
-    if (is_required != NULL && atomic_load(is_required) && !peer_has_contract(peer, sender)) {
-        status_set(&why, STATUS_PERMISSION_DENIED, PEER_LACKS_CONTRACT);
+    if (fault != NULL) {
+        status_set(&why, STATUS_PERMISSION_DENIED, "%s", fault);
     } else if (shared->shares_branch_cb != NULL &&
                !shared->shares_branch_cb(shared->branch_ctx, &caller->wallet, sender->secret_hash,
                                          sender->generation_hash)) {

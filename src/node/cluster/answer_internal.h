@@ -30,7 +30,7 @@ static inline struct peer_service *peer_service_of(const struct method_call *m) 
 
 /* Returns true if the request's sender has this node's KMSGenerations contract. */
 bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender);
-/* Returns true unless a rotated cluster must refuse the sender for its contract or its branch. Otherwise
+/* Returns true unless the node must refuse the sender for its contracts or its branch. Otherwise
  * fails the call. */
 bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
                            const struct replica_state *sender);

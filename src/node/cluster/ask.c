@@ -66,7 +66,7 @@ static void note_status(const struct call *call, const Novakms__V1__GetStatusRes
 
 static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closure_data) {
     const struct call *call = closure_data;
-    if (answer != NULL && cluster_note_contract(call->peer, answer->generations_contract) &&
+    if (answer != NULL && cluster_note_status(call->peer, answer) == NULL &&
         answer->master_secret_hash.len == BOOTSTRAP_HASH_BYTES) {
         note_status(call, answer);
     }

@@ -71,8 +71,9 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
         finish(f, ERR(MALFORMED), "its response has fields of the wrong size");
         return;
     }
-    if (!cluster_note_state(f->peer, answer->state)) {
-        finish(f, ERR(DENIED), PEER_LACKS_CONTRACT);
+    const char *fault = cluster_note_state(f->peer, answer->state);
+    if (fault != NULL) {
+        finish(f, ERR(DENIED), fault);
         return;
     }
     keep_giver(f, answer);

@@ -1,32 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Polls the members' generations of the master secret, and tracks which members have this node's
- * KMSGenerations contract. A rotated cluster sends no request to the others, because requests carry
- * proposed values and acknowledge writes. */
+/* Polls the members' generations of the master secret, and tracks which members were built for this
+ * node's cluster. The others get no request, because requests carry proposed values and acknowledge writes. */
 #include <novakms/v1/node.pb-c.h>
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "cluster/internal.h"
 
 #define TIMEOUT_MS 3000u
 
-/* ---- The contract ---- */
+/* ---- The contracts ---- */
 
 const char *cluster_excluded(const struct cluster *c, const struct peer *peer) {
-    const atomic_bool *is_required = c->cfg.shared->requires_generations;
-    return peer->has_contract || is_required == NULL || !atomic_load(is_required)
-               ? NULL
-               : PEER_LACKS_CONTRACT;
+    return peer_cluster_fault(c->cfg.shared, &peer->named);
 }
 
-bool cluster_note_contract(struct peer *peer, ProtobufCBinaryData contract) {
-    const struct wallet *own = &peer->cluster->cfg.shared->kms_generations;
-    peer->has_contract = span_equal((struct span){ contract.data, contract.len }, wallet_span(own));
-    return cluster_excluded(peer->cluster, peer) == NULL;
+const char *cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state) {
+    static const Novakms__V1__PeerState none = NOVAKMS__V1__PEER_STATE__INIT;
+    struct status why = { 0 };
+    if (!peer_cluster_in(state == NULL ? &none : state, &peer->named, &why)) {
+        return "its response has an address of the wrong size";
+    }
+    const char *fault = cluster_excluded(peer->cluster, peer);
+    if (fault != NULL) {
+        char wallet[WALLET_TEXT_BYTES];
+        /* Event peer.other_cluster: A member was built for another chain, app id or contract, and is ignored. */
+        LOG_LIMITED(WARN, "peer.other_cluster", "wallet=%s reason=\"%s\"",
+                    wallet_format(&peer->wallet, wallet), fault);
+    }
+    return fault;
 }
 
-bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state) {
-    const ProtobufCBinaryData none = { 0 };
-    return cluster_note_contract(peer, state == NULL ? none : state->generations_contract);
+const char *cluster_note_status(struct peer *peer, const Novakms__V1__GetStatusResponse *status) {
+    const Novakms__V1__PeerState named = { .chain_id = status->chain_id,
+                                           .kms_app_id = status->kms_app_id,
+                                           .app_registry = status->app_registry,
+                                           .generations_contract = status->generations_contract };
+    return cluster_note_state(peer, &named);
+}
+
+/* Returns true if the peer can hold this node's generations. */
+static bool has_contract(const struct peer *peer) {
+    return cluster_excluded(peer->cluster, peer) == NULL &&
+           !wallet_is_zero(&peer->named.kms_generations);
 }
 
 /* ---- The branch ---- */
@@ -41,8 +57,9 @@ bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState
 }
 
 const char *cluster_response_fault(struct peer *peer, const Novakms__V1__PeerState *state) {
-    if (!cluster_note_state(peer, state)) {
-        return PEER_LACKS_CONTRACT;
+    const char *fault = cluster_note_state(peer, state);
+    if (fault != NULL) {
+        return fault;
     }
     peer->was_off_branch = !cluster_shares_branch(peer, state);
     return peer->was_off_branch ? PEER_OTHER_BRANCH : NULL;
@@ -59,16 +76,14 @@ struct probe {
 static void on_probe(const Novakms__V1__GetStatusResponse *answer, void *closure_data) {
     struct probe *probe = closure_data;
     struct peer *peer = probe->peer;
-    const bool is_accepted =
-        answer != NULL && cluster_note_contract(peer, answer->generations_contract);
+    const char *fault = answer != NULL ? cluster_note_status(peer, answer)
+                                       : rpc_channel_outcome(peer->channel)->status.text;
     if (probe->todo.kind == REPLICA_IDLE) {
         peer->is_polled = false;
-    } else if (is_accepted) {
+    } else if (fault == NULL) {
         cluster_pull(peer->cluster, &probe->todo);
     } else {
-        cluster_pull_failed(peer->cluster, probe->todo.ticket, false,
-                            answer != NULL ? PEER_LACKS_CONTRACT
-                                           : rpc_channel_outcome(peer->channel)->status.text);
+        cluster_pull_failed(peer->cluster, probe->todo.ticket, false, fault);
     }
     free(probe);
 }
@@ -94,16 +109,20 @@ static void on_report(const Novakms__V1__GetRotationResponse *answer, void *clos
     const struct cluster *c = peer->cluster;
     peer->is_polled = false;
     if (answer != NULL) {
-        (void)cluster_note_contract(peer, answer->generations_contract);
+        const Novakms__V1__PeerState named = { .chain_id = answer->chain_id,
+                                               .kms_registry = answer->kms_registry,
+                                               .generations_contract =
+                                                   answer->generations_contract };
+        (void)cluster_note_state(peer, &named);
     }
     const struct cluster_report report = { .wallet = peer->wallet,
-                                           .response = peer->has_contract ? answer : NULL,
+                                           .response = has_contract(peer) ? answer : NULL,
                                            .is_trusted = cluster_unreachable(c, peer) == NULL };
     c->cfg.report_cb(c->cfg.ctx, &report);
 }
 
 static bool send_poll(struct peer *peer) {
-    if (!peer->has_contract) {
+    if (!has_contract(peer)) {
         return cluster_probe(peer, &(struct replica_todo){ .kind = REPLICA_IDLE });
     }
     Novakms__V1__GetRotationRequest request = NOVAKMS__V1__GET_ROTATION_REQUEST__INIT;

@@ -4,6 +4,7 @@
  * (page.c). */
 #pragma once
 
+#include <novakms/v1/node.pb-c.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -30,10 +31,10 @@ struct peer {
     struct state_clock_witness date; /* Its wall clock at its last response; zero if none. */
     uint64_t liveness_at_ms;         /* When the open request of liveness.c was sent, or 0. */
     bool is_listed;
-    bool has_contract;      /* Its last response named this node's KMSGenerations contract. */
-    bool was_off_branch;    /* Its last response failed cluster_shares_branch. */
-    bool is_polled;         /* A request of cluster_poll_generations is open. */
-    uint64_t kept_until_ms; /* An unlisted peer that was used recently is kept until then. */
+    struct adoption_cluster named; /* By its last response. */
+    bool was_off_branch;           /* Its last response failed cluster_shares_branch. */
+    bool is_polled;                /* A request of cluster_poll_generations is open. */
+    uint64_t kept_until_ms;        /* An unlisted peer that was used recently is kept until then. */
 };
 
 /* Work that runs on the cluster's thread while another thread waits for it. */
@@ -149,17 +150,16 @@ const char *cluster_unreachable(const struct cluster *c, const struct peer *peer
 
 /* ---- generations.c ---- */
 
-/* Returns why a rotated cluster exchanges nothing with the peer, or NULL. */
+/* Returns peer_cluster_fault for the cluster that the peer has last named. */
 const char *cluster_excluded(const struct cluster *c, const struct peer *peer);
-/* Record the KMSGenerations contract that a response names. Return false if the response must be ignored.
- * state may be NULL. */
-bool cluster_note_contract(struct peer *peer, ProtobufCBinaryData contract);
-bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
+/* Record the cluster that a response names. Return why the response must be ignored, or NULL. state may be NULL. */
+const char *cluster_note_status(struct peer *peer, const Novakms__V1__GetStatusResponse *status);
+const char *cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
 /* Returns true if the peer uses this node's branch of generations. With NULL, its latest report counts. */
 bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state);
 /* Like cluster_note_state, for a response with data or votes. Returns why it must be ignored, or NULL. */
 const char *cluster_response_fault(struct peer *peer, const Novakms__V1__PeerState *state);
-/* Asks a peer that has a channel for its contract, and then sends or fails the pull. Returns false if memory
+/* Asks a peer that has a channel for its contracts, and then sends or fails the pull. Returns false if memory
  * is out. */
 bool cluster_probe(struct peer *peer, const struct replica_todo *todo);
 

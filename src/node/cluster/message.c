@@ -38,6 +38,36 @@ static bool writer_in(ProtobufCBinaryData in, const char *field, uint8_t *out, s
     return true;
 }
 
+static bool address_in(ProtobufCBinaryData in, const char *field, struct wallet *out,
+                       struct status *why) {
+    if (in.len == WALLET_BYTES) {
+        memcpy(out->bytes, in.data, WALLET_BYTES);
+        return true;
+    }
+    return in.len == 0 || refuse_size(field, in.len, "0 or 20", why);
+}
+
+bool peer_cluster_in(const Novakms__V1__PeerState *in, struct adoption_cluster *out,
+                     struct status *why) {
+    *out = (struct adoption_cluster){ .chain_id = in->chain_id, .kms_app_id = in->kms_app_id };
+    return address_in(in->app_registry, "state.app_registry", &out->app_registry, why) &&
+           address_in(in->kms_registry, "state.kms_registry", &out->kms_registry, why) &&
+           address_in(in->generations_contract, "state.generations_contract", &out->kms_generations,
+                      why);
+}
+
+const char *peer_cluster_fault(const struct state_shared *shared,
+                               const struct adoption_cluster *named) {
+    const struct adoption_cluster own = { .chain_id = shared->chain_id,
+                                          .kms_app_id = shared->kms_app_id,
+                                          .app_registry = shared->app_registry,
+                                          .kms_registry = shared->kms_registry,
+                                          .kms_generations = shared->kms_generations };
+    const bool has_rotated =
+        shared->requires_generations != NULL && atomic_load(shared->requires_generations);
+    return adoption_cluster_fault(&own, named, shared->is_on_app_registry || has_rotated);
+}
+
 bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
                    struct status *why) {
     *out = (struct replica_state){ 0 };
@@ -67,18 +97,13 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
     if (out->tells_hold) {
         memcpy(out->hold, in->hold.data, sizeof(out->hold));
     }
-    if (in->generations_contract.len == WALLET_BYTES) {
-        memcpy(out->kms_generations.bytes, in->generations_contract.data, WALLET_BYTES);
-    } else if (in->generations_contract.len != 0) {
-        return refuse_size("state.generations_contract", in->generations_contract.len, "0 or 20",
-                           why);
-    }
     if (in->generation_hash.len == REPLICA_HASH_BYTES) {
         memcpy(out->generation_hash, in->generation_hash.data, REPLICA_HASH_BYTES);
     } else if (in->generation_hash.len != 0) {
         return refuse_size("state.generation_hash", in->generation_hash.len, "0 or 32", why);
     }
-    return peer_voter_set_in(in->council, &out->voter_set, why);
+    return peer_cluster_in(in, &out->cluster, why) &&
+           peer_voter_set_in(in->council, &out->voter_set, why);
 }
 
 static int compare_entries(const void *a, const void *b) {
@@ -306,6 +331,10 @@ static ProtobufCBinaryData bytes_of(const uint8_t *ptr, size_t len) {
     return (ProtobufCBinaryData){ len, (uint8_t *)(uintptr_t)ptr };
 }
 
+static ProtobufCBinaryData address_out(const struct wallet *address) {
+    return bytes_of(address->bytes, wallet_is_zero(address) ? 0 : WALLET_BYTES);
+}
+
 RC peer_state_out(const struct replica_state *state, struct arena *arena,
                   Novakms__V1__PeerState **out) {
     struct {
@@ -331,10 +360,11 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
     if (state->tells_hold) {
         made->message.hold = bytes_of(made->copy.hold, REPLICA_HOLD_BYTES);
     }
-    if (!wallet_is_zero(&state->kms_generations)) {
-        made->message.generations_contract =
-            bytes_of(made->copy.kms_generations.bytes, WALLET_BYTES);
-    }
+    made->message.chain_id = state->cluster.chain_id;
+    made->message.kms_app_id = state->cluster.kms_app_id;
+    made->message.app_registry = address_out(&made->copy.cluster.app_registry);
+    made->message.kms_registry = address_out(&made->copy.cluster.kms_registry);
+    made->message.generations_contract = address_out(&made->copy.cluster.kms_generations);
     if (!span_is_zero((struct span){ state->generation_hash, REPLICA_HASH_BYTES })) {
         made->message.generation_hash = bytes_of(made->copy.generation_hash, REPLICA_HASH_BYTES);
     }

@@ -15,10 +15,6 @@
 #define PEER_NONCE_BYTES 32
 #define PEER_DIGEST_BYTES 16
 
-/* Why a rotated cluster exchanges nothing with a member. */
-#define PEER_LACKS_CONTRACT                                                            \
-    "the master secret was rotated, so every member needs a build with the cluster's " \
-    "KMSGenerations contract"
 /* Why a node exchanges nothing with a member whose newest generation is outside its lineage. */
 #define PEER_OTHER_BRANCH "the two nodes are not known to use the same branch of generations"
 
@@ -38,6 +34,12 @@ static inline struct peer_limits peer_limits_of(const struct store_cfg *cfg,
 
 /* ---- In. Spans borrow from the message; arrays are in the arena. ---- */
 
+/* Returns a static message if this node exchanges nothing with a member that names this cluster, or NULL. */
+const char *peer_cluster_fault(const struct state_shared *shared,
+                               const struct adoption_cluster *named);
+/* Reads only the chain, the app id and the contracts of a state. */
+bool peer_cluster_in(const Novakms__V1__PeerState *in, struct adoption_cluster *out,
+                     struct status *why);
 bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out, struct status *why);
 bool peer_pull_request_in(const Novakms__V1__PullRequest *in, const struct peer_limits *limits,
                           struct arena *arena, struct replica_request *out, struct status *why);

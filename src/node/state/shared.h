@@ -37,7 +37,9 @@ struct state_shared {
     const struct state_served *served; /* NULL: all apps. */
     uint64_t chain_id;                 /* This and the next are the domain of statements. */
     struct wallet kms_registry;
-    struct state_owner *owner;     /* KMSRegistry's. */
+    struct state_owner *owner; /* KMSRegistry's. */
+    struct wallet app_registry;
+    bool is_on_app_registry;       /* It is an AppRegistry, not the platform's. */
     struct wallet kms_generations; /* The contract. Zero: none. */
     /* Members must have the same contract, because the cluster has or may have rotated. NULL: never. */
     atomic_bool *requires_generations;

@@ -396,6 +396,14 @@ static void test_voter_set_travels(void **state) {
     p.state.hold = bytes(ids[0], REPLICA_HOLD_BYTES);
     p.state.pulled_unix_ms = 99;
     p.state.head_unix_ms = 77000;
+    static uint8_t addresses[3][WALLET_BYTES] = { { 1 }, { 2 }, { 3 } };
+    p.state.chain_id = 4;
+    p.state.kms_app_id = 5;
+    p.state.app_registry = bytes(addresses[0], WALLET_BYTES - 1);
+    assert_false(peer_state_in(&p.state, &first, &why));
+    p.state.app_registry.len++;
+    p.state.kms_registry = bytes(addresses[1], WALLET_BYTES);
+    p.state.generations_contract = bytes(addresses[2], WALLET_BYTES);
     assert_true(peer_state_in(&p.state, &first, &why));
     assert_int_equal(first.voter_set.number, 7);
     assert_int_equal(first.voter_set.count, 2);
