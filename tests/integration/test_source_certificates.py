@@ -89,7 +89,8 @@ def details(chain: Chain, certificates: Certificates) -> list[str]:
             found = [row["detail"] for row in node.page("/status")[1]["chain_sources"]
                      if re.search("request failed|403", row.get("detail") or "")]  # Not a timeout.
             return found if len(found) == len(HOSTS) else []
-        return list(node.eventually("the outcome of each handshake", finished))
+        outcomes = list(node.eventually("the outcome of each handshake", finished))
+    return outcomes
 
 
 @pytest.fixture(scope="module")
