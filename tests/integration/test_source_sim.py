@@ -86,6 +86,19 @@ def test_a_source_lacks_the_newest_state(chain: Chain, sources: Sources, setting
     assert read(chain, faulty, old) == read(chain, honest, old)
 
 
+def test_a_replaced_block_has_no_state(chain: Chain, sources: Sources) -> None:
+    source = sources[0]
+    chain.mine(3)
+    old = block(source)
+    assert read(chain, source, old).startswith("0x")
+    chain.rpc("anvil_rollback", 2)
+    assert block(source, old["number"]) is None
+    assert read(chain, source, old) == {"code": -32000, "message": "header not found"}
+    chain.fund(Wallet().text)  # So that the new blocks differ.
+    chain.mine(3)
+    assert read(chain, source, old) == {"code": -32000, "message": "header not found"}
+
+
 def test_only_its_inventor_knows_a_false_head(chain: Chain, sources: Sources) -> None:
     liar, honest, _ = sources
     liar.set(ahead_blocks=1, time_shift_s=60)

@@ -48,6 +48,11 @@ TEXTS = {
 TYPES = {"bool": bool, "object": dict}
 
 
+# asyncio allocates 256 KiB for each read and then shrinks the block, so that malloc maps and unmaps
+# memory every time. After a larger block has been freed, glibc takes such blocks from its heap.
+bytearray(4 * 1024 * 1024)
+
+
 class Refusal(Exception):
     """A JSON-RPC error."""
 
@@ -128,7 +133,8 @@ class Upstream:
     async def call(self, method: str, *params: Any) -> Any:
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
         try:
-            answer = json.loads(await asyncio.wait_for(self.post(body), UPSTREAM_S))
+            async with asyncio.timeout(UPSTREAM_S):
+                answer = json.loads(await self.post(body))
         except (OSError, EOFError, ValueError, asyncio.TimeoutError) as error:
             raise Refusal(1, "error sending request for url (http://%s:%d/): %s"
                           % (self.host, self.port, error or type(error).__name__)) from None
