@@ -133,19 +133,15 @@ def test_the_tutorial_leads_to_a_signature(story: Story, tmp_path: pathlib.Path)
     assert (tmp_path / "novakms.app").read_text() == unpinned
 
 
-def test_a_restart_needs_no_transaction(story: Story) -> None:
-    before = story.transaction_counts()
-    assert printed_address(story.develop("devnet enclave run pcrs.json")) == story.address
-    assert story.transaction_counts() == before
-
-
 def test_an_image_is_its_files_and_its_command(story: Story) -> None:
     build, = (line.split(" >")[0] for line in commands(REHEARSAL) if "enclave build" in line)
     first = (story.home / "pcrs.json").read_text()
     assert story.develop(build).stdout == first
     assert story.develop(build + " more").stdout != first
     assert story.develop(f"echo 'raise SystemExit(1)' >>app.py; {build}").stdout != first
+    before = story.transaction_counts()
     assert printed_address(story.develop("devnet enclave run pcrs.json")) == story.address
+    assert story.transaction_counts() == before  # A restart needs no transaction.
     story.develop("sed -i '$d' app.py")
     assert "must begin with the agent" in devnet(story.net, "enclave", "build", "sh", code=1).stderr
     assert "not the output" in devnet(story.net, "enclave", "run", story.home / "app.py", code=1).stderr

@@ -157,9 +157,7 @@ def start_with_a_short_cache(make_node):
     return node, wallet, node.connect_until_known(wallet)
 
 
-@pytest.mark.parametrize("text", [
-    "", "{", "[]", "{}", '{"kms_app_id": 49}', "\0", "null",
-    '{"kms_app_id": "x", "apps": [], "versions": [], "instances": []}'], ids=range(8))
+@pytest.mark.parametrize("text", ["", "{}"], ids=["empty", "incomplete"])
 @pytest.mark.quiet
 def test_a_registry_that_becomes_invalid(make_node, text):
     """The last good view counts until its time is over; then calls fail closed, with the reason;

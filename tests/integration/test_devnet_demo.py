@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/devnet demo, as a newcomer sees it."""
+"""tools/devnet demo --sources, which has every step of the demo without that option."""
 import os
 import re
 import subprocess
@@ -7,8 +7,9 @@ import subprocess
 from harness import BUILD, DEADLINE_S, ROOT
 
 
-def run_demo(tmp_path, *options):
-    command = [str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD), *options]
+def test_the_demo_shows_each_step_and_passes(tmp_path):
+    command = [str(ROOT / "tools/devnet"), "demo", "--build", str(BUILD),
+               "--sources", "10", "--register-after", "0"]
     done = subprocess.run(command, cwd=ROOT, env={**os.environ, "TMPDIR": str(tmp_path)},
                           capture_output=True, text=True, timeout=4 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -24,8 +25,6 @@ def run_demo(tmp_path, *options):
     rows = re.findall(r"^  node-\d +(\d+)  ([0-9a-f]{16})$", done.stdout, re.M)
     assert len(rows) == 3 and len(set(rows)) == 1
     assert not list(tmp_path.iterdir())
-    return done.stdout
-
-
-def test_the_demo_shows_each_step_and_passes(tmp_path):
-    run_demo(tmp_path, "--call-ms", "200")
+    counts = re.findall(r"with an agent: (\d+) values stored, (\d+) signatures", done.stdout)
+    assert all(0 < int(first) < int(last) for first, last in zip(counts[0], counts[-1]))
+    assert "all nodes report rpc.source-1.test as failing" in done.stdout

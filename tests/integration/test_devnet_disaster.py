@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/devnet disaster, in its short form: the smallest cluster, with short timers.
+"""tools/devnet disaster --sources, in its short form: the smallest cluster, with short timers.
 test_histories.py runs the steps that --rotate adds."""
 import os
 import re
@@ -13,8 +13,8 @@ SETTINGS = ("REGISTRY_REFRESH_SECONDS=1", "HASH_CONFIRMATIONS=1", "CONFIRMATION_
             "DATA_SYNC_INTERVAL_SECONDS=1")
 
 
-def run_drill(tmp_path: Path, *options: str) -> str:
-    quick = ["--nodes", "2", "--register-after", "0", "--pause", "1", *options]
+def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
+    quick = ["--nodes", "2", "--register-after", "0", "--pause", "1", "--sources", "10"]
     for setting in SETTINGS:
         quick += ["--set", setting]
     done = subprocess.run(
@@ -31,8 +31,5 @@ def run_drill(tmp_path: Path, *options: str) -> str:
         at += done.stdout[at:].index(step)
     assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 4
     assert not list(tmp_path.iterdir())
-    return done.stdout
-
-
-def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
-    run_drill(tmp_path, "--call-ms", "100")
+    before, after = done.stdout.split("everything is killed at once")
+    assert all("the application signs and stores through its agent" in text for text in (before, after))

@@ -5,20 +5,6 @@ import subprocess
 from pathlib import Path
 
 from harness import BUILD, DEADLINE_S, ROOT, eventually
-from test_devnet_demo import run_demo
-from test_devnet_disaster import run_drill
-
-
-def test_an_application_signs_and_stores_through_the_demo(tmp_path: Path) -> None:
-    output = run_demo(tmp_path, "--sources", "10", "--register-after", "0")
-    counts = re.findall(r"with an agent: (\d+) values stored, (\d+) signatures", output)
-    assert all(0 < int(first) < int(last) for first, last in zip(counts[0], counts[-1]))
-    assert "all nodes report rpc.source-1.test as failing" in output
-
-
-def test_an_application_signs_and_stores_through_the_disaster(tmp_path: Path) -> None:
-    before, after = run_drill(tmp_path, "--sources", "10").split("everything is killed at once")
-    assert all("the application signs and stores through its agent" in text for text in (before, after))
 
 
 def test_commands_break_a_source_and_halt_the_chain(tmp_path: Path) -> None:

@@ -184,6 +184,22 @@ static void test_parse(void **state) {
     free(text);
 }
 
+static void test_no_registry(void **state) {
+    (void)state;
+    const struct span texts[] = {
+        SPAN_LIT("{"),
+        SPAN_LIT("\0"),
+        SPAN_LIT("null"),
+        SPAN_LIT("{\"kms_app_id\":49}"),
+        SPAN_LIT("{\"kms_app_id\":\"x\",\"apps\":[],\"versions\":[],\"instances\":[]}"),
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        struct registry_file_data data;
+        struct status why;
+        assert_err_equal(registry_file_parse(texts[i], &data, &why), E_MALFORMED);
+    }
+}
+
 static void test_values(void **state) {
     (void)state;
     static const char text[] = FILE_TEXT(
@@ -290,6 +306,7 @@ static void test_many(void **state) {
 int main(void) {
     struct CMUnitTest tests[96] = {
         cmocka_unit_test(test_values),
+        cmocka_unit_test(test_no_registry),
         cmocka_unit_test(test_size_and_one_past),
         cmocka_unit_test(test_many),
         cmocka_unit_test(test_utf16),
