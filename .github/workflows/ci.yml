@@ -19,21 +19,27 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        env:
+          FULL: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--full' || '' }}
+        run: echo "stages=$(.ci/run --list ${FULL:+"$FULL"} | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
   stage:
     name: ${{ matrix.stage }}
+    needs: list
     strategy:
       fail-fast: false
       matrix:
-        stage: [tests, release, address, thread, fuzz, checks, analysis, upgrades, mbedtls-4]
-        full:
-          - ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-        exclude:
-          - stage: upgrades
-            full: false
-          - stage: mbedtls-4
-            full: false
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.full && 180 || 60 }}
+    timeout-minutes: 60
     container:
       # Other systems skip the static checks that depend on a tool's version.
       image: debian:12
@@ -58,7 +64,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run ${{ matrix.full && '--full' || '' }} ${{ matrix.stage }}
+      - run: .ci/run ${{ matrix.stage }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

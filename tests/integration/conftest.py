@@ -9,7 +9,8 @@ from skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa:
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "quiet: depends on a short real lifetime; see schedule.txt")
+    config.addinivalue_line("markers", "quiet: depends on a short real lifetime; see tests/tiers.txt")
+    config.addinivalue_line("markers", "optimized: checks what a sanitizer hides; see tests/tiers.txt")
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -130,21 +130,40 @@ class Driver:
         return self.hear()
 
 
-class Workshop:
+class Project:
     """A folder in which programs of each language find their SDK, without a network: Python and Node
     that of src/sdk/package, Go that of the checkout."""
 
     def __init__(self, folder: Path) -> None:
         self.dir = folder
-        shutil.copytree(DRIVERS / "node", folder, dirs_exist_ok=True)
-        shell('''"$SDK/setup"
-                 "$SDK/package" packages
+        shell('''"$SDK/package" packages
                  /usr/bin/python3 -m zipfile -e packages/*.whl site
                  /usr/bin/python3 -m zipfile -e packages/testing/*.whl site
                  mkdir -p node_modules/novakms{,-testing}
                  tar -xf packages/testing/*.tgz -C node_modules/novakms-testing --strip-components=1
                  tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
-                 ln -s "$SDK"/typescript/node_modules/{@*,ethers,viem} node_modules/
+                 ln -s "$SDK"/typescript/node_modules/{@*,ethers,viem} node_modules/''', folder)
+
+    def run_example(self, language: str, source: str, **env: Any) -> str:
+        """Compiles and runs a whole program; gives its output."""
+        name, script = {
+            "python": ("app.py", 'PYTHONDONTWRITEBYTECODE= "$VENV/bin/python" app.py'),
+            "js": ("app.mjs", "node app.mjs"),
+            "ts": ("app.mts", "tsc --strict --skipLibCheck --module node16 --target es2022 app.mts\n"
+                              "node app.mjs"),
+            "go": ("app.go", '(cd "$ROOT/tests/sdk/go"\n'
+                             'go build -ldflags=-w -o "$OLDPWD/app" "$OLDPWD/app.go"); ./app')}[language]
+        (self.dir / name).write_text(source)
+        return shell(script, self.dir, **PYTHON_ENV, **env)
+
+
+class Workshop(Project):
+    """A project that also has other libraries, and a driver for each client."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        shutil.copytree(DRIVERS / "node", folder, dirs_exist_ok=True)
+        shell('''"$SDK/setup"
                  ln -s "$ROOT"/.cache/sdk/node-libraries/node_modules/{esbuild,jose} node_modules/
                  ln -s "$ROOT"/.cache/sdk/node-libraries/node_modules/{bitcoinjs-lib,nostr-tools} \\
                      "$ROOT"/.cache/sdk/node-libraries/node_modules/tiny-secp256k1 node_modules/
@@ -164,15 +183,3 @@ class Workshop:
         env = harness.plain_environment({**PYTHON_ENV, **env})
         with running(*self.commands[name], *arguments, cwd=self.dir, env=env) as process:
             yield Driver(process)
-
-    def run_example(self, language: str, source: str, **env: Any) -> str:
-        """Compiles and runs a whole program; gives its output."""
-        name, script = {
-            "python": ("app.py", 'PYTHONDONTWRITEBYTECODE= "$VENV/bin/python" app.py'),
-            "js": ("app.mjs", "node app.mjs"),
-            "ts": ("app.mts", "tsc --strict --skipLibCheck --module node16 --target es2022 app.mts\n"
-                              "node app.mjs"),
-            "go": ("app.go", '(cd "$ROOT/tests/sdk/go"\n'
-                             'go build -ldflags=-w -o "$OLDPWD/app" "$OLDPWD/app.go"); ./app')}[language]
-        (self.dir / name).write_text(source)
-        return shell(script, self.dir, **PYTHON_ENV, **env)

@@ -310,6 +310,7 @@ def test_http_connections_are_bounded_and_do_not_block_the_exit(node: Node) -> N
         assert conns[127].getresponse().status == 200
 
 
+@pytest.mark.optimized
 @pytest.mark.skipif(harness.sanitized(), reason="a sanitizer's shadow memory is too large to search")
 def test_no_key_outlasts_its_call(node: Node) -> None:
     env = harness.preload("dumpable.so")

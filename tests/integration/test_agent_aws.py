@@ -282,6 +282,7 @@ def test_the_rate_limit_throttles(make_node: Any) -> None:
         eventually("a limit", lambda: port.post("Sign", SIGN)[1].get("__type") == "ThrottlingException")
 
 
+@pytest.mark.optimized
 def test_plaintexts_are_wiped(node: Node) -> None:
     if harness.sanitized():
         pytest.skip("a sanitizer keeps copies")

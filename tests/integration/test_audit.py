@@ -257,6 +257,7 @@ def test_an_export_of_0_2_0_cannot_show_that_it_is_complete() -> None:
     assert gaps("--file", RELEASED / "app.audit", "--signer", signers["1"]) == {"unknown"}
 
 
+@pytest.mark.optimized
 def test_a_small_export_needs_little_memory() -> None:
     program = pathlib.Path(harness.program("novakmsctl"))
     if re.search(b"__[amt]san_init", program.read_bytes()):

@@ -61,6 +61,7 @@ def test_the_formulas_and_the_node_reproduce_the_vectors(make_node: Any) -> None
         assert json.loads(page).items() >= v["statement"].items()
 
 
+@pytest.mark.optimized
 def test_many_children_need_no_memory_or_storage(make_node: Any) -> None:
     child_keys.sign_with_many(make_node(), 5000)
 

@@ -563,15 +563,6 @@ def test_web_services_while_a_node_is_replaced(shop: Workshop) -> None:
 
 # --- the pages ---------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("language,folder", [("python", "python"), ("ts", "typescript"), ("go", "go")])
-def test_the_readmes_examples(shop: Workshop, node: Node, app_socket: Path, language: str,
-                              folder: str) -> None:
-    source, = blocks("src/sdk/%s/README.md" % folder, language)
-    printed = shop.run_example(language, source, NOVAKMS_SOCKET=app_socket).lower().split()
-    assert printed[0] == sdk_keys.address_of(sdk_app.wallet_key("users#did%3Aprivy%3Aabc"))
-    assert first_key(node) in printed
-
-
 COOKBOOK = "docs/developers/named-keys.md#recipes"
 
 

@@ -13,6 +13,7 @@ from test_sdk import app_file
 
 VERSION = re.findall(r"project\(nova-kms VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 NAMES = ["libnovakms-dev", "libnovakms0", "nova-kms", "novakms-tools"]
+pytestmark = pytest.mark.optimized  # tools/package refuses a build with a sanitizer.
 
 
 def run(*command: object, **env: str) -> str:

@@ -136,6 +136,7 @@ def test_groups_and_inherited_capabilities_are_dropped(start: Start) -> None:
     stop(node, output)
 
 
+@pytest.mark.optimized
 def test_memory_stays_locked_under_a_limit_that_cannot_be_raised(start: Start) -> None:
     node, output = start(LIMITED)
     thread, *_ = check_threads(node.pid, ID, IPC_LOCK)
@@ -202,6 +203,7 @@ def test_a_service_without_capabilities(start: Start) -> None:
     (["setpriv", "--bounding-set", "-kill"], IPC_LOCK, "or CAP_KILL"),
     (["setpriv", "--groups", "4", *ONE_ID], 0, "its user namespace does not map")],
     ids=["setuid", "kill", "one_id"])
+@pytest.mark.optimized
 def test_a_node_that_must_remain_root_warns_and_drops_capabilities(
         start: Start, prefix: list[str], kept: int, reason: str) -> None:
     node, output = start(prefix)
@@ -235,6 +237,7 @@ def test_the_parents_death_signal_survives_the_change_of_user(start: Start) -> N
 
 @pytest.mark.parametrize("prefix, owner", [([], 0), ([], 10001), (ONE_ID, 0)],
                          ids=["root", "other_owner", "one_id"])
+@pytest.mark.optimized
 def test_a_development_node_keeps_its_directory(
         tmp_path: pathlib.Path, prefix: list[str], owner: int) -> None:
     node = Node(tmp_path / "node", start=False, prefix=need(prefix))

@@ -506,6 +506,7 @@ def test_no_node_starts_without_a_working_security_module(runtime):
 
 
 @needs_root
+@pytest.mark.optimized
 def test_after_leaving_root_it_serves_and_the_nodes_user_cannot_read_it(runtime, keep):
     as_node = ["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"]
     runtime.started([*as_node, "sh", "-c", "echo changed; exec cat"], ["--drop-root"])

@@ -345,7 +345,7 @@ def test_the_header_alone_compiles_as_c_and_cpp(pkg_config, tmp_path, header):
     source = "#include <%s>\nint main(void) { return novakms_version() == 0; }\n" % header
     compile_with(tmp_path, source, static(pkg_config))
     (tmp_path / "app.cpp").write_text("#include <%s>\n" % header)
-    run("clang", "-x", "c++", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-fsyntax-only",
+    run("g++", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-fsyntax-only",
         tmp_path / "app.cpp", *pkg_config("--cflags"))
 
 

@@ -629,6 +629,7 @@ def test_a_payload_that_does_not_decode(kms, payload):
 @pytest.mark.parametrize("method,item", [
     ("BatchGet", b"\x0a\0"), ("BatchDerive", b"\x0a\0"), ("BatchPut", b"\x0a\0"),
     ("BatchPut", b"\x1a\0")], ids=str)
+@pytest.mark.optimized
 def test_a_small_frame_does_not_unfold_into_much_memory(node, kms, method, item):
     """4 MB of empty items would be a hundred times that in memory."""
     with pytest.raises(harness.CallError) as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The script paths that released manuals give to operators, and the schedule and skips of tools/test."""
+"""The script paths that released manuals give to operators, and the tiers and skips of tools/test."""
 import os
 import re
 import subprocess
@@ -30,13 +30,37 @@ def test_a_moved_script_starts_from_its_old_path(name: str, tmp_path: Path) -> N
     assert f" {path.resolve().relative_to(ROOT)} " in done.stdout + done.stderr
 
 
-def test_the_schedule_has_valid_rows_of_existing_files() -> None:
-    folder = ROOT / "tests/integration"
-    for line in (folder / "schedule.txt").read_text().splitlines():
-        if not line.startswith("#"):
-            row = re.fullmatch(r"(test_\w+) +[1-9]\d* +\d+ +(both|address|thread|none)( +[1-9]\d*)?",
-                               line)
-            assert row and (folder / f"{row[1]}.py").exists(), line
+def tier_rows() -> list[list[str]]:
+    lines = (ROOT / "tests/tiers.txt").read_text().splitlines()
+    return [line.split() for line in lines if not line.startswith("#")]
+
+
+def test_each_file_has_one_valid_row() -> None:
+    files = {path.stem: path for path in (ROOT / "tests/integration").glob("test_*.py")}
+    assert [name for name, *_ in tier_rows() if name.startswith("test_")] == sorted(files)
+    for name, tiers, *figures in tier_rows():
+        assert re.fullmatch("(quick|gate|long)(,thread)?(,optimized)?", tiers), name
+        if name in files:
+            assert re.fullmatch(r"[1-9]\d* \d+( [1-9]\d*)?", " ".join(figures)), name
+            is_marked = re.search(r"mark\.optimized", files[name].read_text())
+            assert bool(is_marked) == ("optimized" in tiers), name
+        elif name.startswith("unit/"):
+            assert any((ROOT / "tests/unit").rglob(f"test_{name[5:]}.c")), name
+
+
+@pytest.mark.parametrize("tier, cpu_s_max", [("quick", 600), ("gate", 2400), ("long", 2400)])
+def test_a_tier_fits_its_time(tier: str, cpu_s_max: int) -> None:
+    """If this fails, make tests cheaper, or move files to a later tier."""
+    assert sum(int(row[3]) for row in tier_rows() if row[3:] and row[1].startswith(tier)) <= cpu_s_max
+
+
+@pytest.mark.parametrize("options", ["--devnet --nitro --release --package", "--quick-tests"])
+def test_only_contributors_get_a_browser_or_linter(options: str) -> None:
+    def unwanted(*words: str) -> list[str]:
+        listed = run(ROOT / "tools/setup", "--list", *words, env={"NOVA_SETUP": "yes"}).stdout
+        return re.findall(r"chromium|clang|cppcheck|shellcheck|flake8|mypy", listed)
+
+    assert unwanted(*options.split()) == [] and len(set(unwanted("--test"))) == 6
 
 
 SKIPPING = """if True:

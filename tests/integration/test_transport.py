@@ -396,6 +396,7 @@ def test_silent_peers_make_room_for_callers(node, app):
             sock.close()
 
 
+@pytest.mark.optimized
 def test_a_client_that_does_not_read_blocks_only_itself(node):
     wallet, greedy = node.new_app()
     value = os.urandom(1000000)
@@ -441,6 +442,7 @@ def test_many_connections_that_flood(node, app):
         thread.join()
 
 
+@pytest.mark.optimized
 def test_a_thousand_idle_connections(node, app):
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))

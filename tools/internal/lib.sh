@@ -97,7 +97,7 @@ program() {
     echo "$path"
 }
 
-# has_quiet_tests FILE: whether some of its integration tests must run apart from heavy ones (tests/integration/schedule.txt).
+# has_quiet_tests FILE: whether some of its integration tests must run apart from heavy ones (tests/tiers.txt).
 has_quiet_tests() { grep -qE '^[^#]*\<mark\.quiet\>' "$1"; }
 
 # cmocka_skips BUILD-DIRECTORY LOG: prints the skips that tests/expected-skips.txt does not allow, and fails if there is one.

@@ -72,9 +72,7 @@ def main() -> int:
     except (Failure, OSError) as failure:
         print(f"enclave: {failure}", file=sys.stderr, flush=True)
         passed, failed, skipped = 0, 1, 0
-    closing_line = f"{passed} passed, {failed} failed, {skipped} skipped"
-    (LOGS / "enclave-closing-line").write_text(closing_line + "\n")
-    print(closing_line)
+    print(f"{passed} passed, {failed} failed, {skipped} skipped")
     return 1 if failed else 0
 
 
