@@ -111,6 +111,7 @@ def test_a_serving_node_is_unprivileged(make_live_node: Any) -> None:
     assert min(own + 7, 19) in {os.getpriority(os.PRIO_PROCESS, int(task)) for task in tasks}
 
 
+@pytest.mark.optimized
 def test_the_master_secret_is_only_between_guard_pages(make_node: Any) -> None:
     secret = os.urandom(32)
     node = make_node(MASTER_SECRET_HEX=secret.hex())
