@@ -16,6 +16,7 @@
 #include <mbedtls/version.h>
 
 #include "crypto/aes_gcm.h"
+#include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "fuzz.h"
 #include "identity/keyfile.h"
@@ -346,6 +347,28 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     tls_close(&run.server);
     return 0;
+}
+
+/* Random bytes rarely form a small edit that leaves the surrounding DER or message intact, so this adds such edits. */
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed) {
+    uint8_t edit[] = { 0, 0, 0, 0, 1, 0, 1, 0 };
+    uint8_t dice[8];
+    fuzz_random_reset(seed);
+    ASSERT(random_bytes(dice, sizeof(dice)).err == E_OK);
+    if (size < 3 || size + sizeof(edit) > size_max || dice[0] % 4 != 0) {
+        return LLVMFuzzerMutate(data, size, size_max);
+    }
+    if (data[0] == KIND_RAW || data[0] >= KIND_COUNT || dice[1] % 2 == 0) {
+        data[0] = (uint8_t)(KIND_WALLET + dice[2] % (KIND_COUNT - KIND_WALLET));
+        size = 3;
+    }
+    edit[0] = dice[3] % 2 == 0 ? 0 : dice[3] / 2;
+    memcpy(edit + 1, dice + 4, 2);
+    edit[4] = dice[6] < 32 ? dice[6] / 4 : 1;
+    edit[7] = dice[7];
+    memmove(data + 3 + sizeof(edit), data + 3, size - 3);
+    memcpy(data + 3, edit, sizeof(edit));
+    return size + sizeof(edit);
 }
 
 bool fuzz_corpus_is_complete(void) {

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "fuzz.h"
 #include "methods/script.h"
 #include "methods/world.h"
 
@@ -11,8 +12,6 @@
 #define VARIANT_COUNT 12
 #define PICK(array) (array)[below(SCRIPT_COUNT(array))]
 
-__attribute__((weak)) size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max);
-size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed);
 size_t LLVMFuzzerCustomCrossOver(const uint8_t *first, size_t first_len, const uint8_t *second,
                                  size_t second_len, uint8_t *out, size_t out_bytes, unsigned seed);
 
