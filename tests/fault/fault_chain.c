@@ -15,8 +15,11 @@ static void test_init(void **state) {
                                             .nova_app_registry = { { 1 } },
                                             .kms_registry = { { 2 } },
                                             .kms_app_id = 49 };
+    /* A static libcurl gets the faults too, and its global initialization is tried only once. */
+    struct registry *registry = NULL;
+    assert_ok(registry_chain_init(&registry, &cfg, &why));
+    registry_close(&registry);
     FAULT_EACH(nth) {
-        struct registry *registry = NULL;
         fault_arm(nth);
         struct rc rc = registry_chain_init(&registry, &cfg, &why);
         assert_int_equal(rc.err, fault_disarm() ? E_NOMEM : E_OK);

@@ -258,6 +258,9 @@ static void finish(const struct transfer *t, CURLcode code) {
     /* Both stay 0 on failure. */
     (void)curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
     (void)curl_easy_getinfo(t->easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    if (code == CURLE_OK && status == 0) {
+        code = CURLE_GOT_NOTHING; /* libcurl 8.23 reports success for half a status line. */
+    }
     response->rc = t->abort_rc.err != E_OK ? t->abort_rc : rc_of(code);
     response->status = (unsigned)status;
     response->is_sent = sent_bytes > 0;
