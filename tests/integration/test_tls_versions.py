@@ -176,6 +176,11 @@ def test_a_reverse_proxy_is_not_asked_twice(node: Node) -> None:
 
 # --- with libcurl ------------------------------------------------------------------------------------
 
+# The release's libcurl parses its CA file for each connection. Under ASan, all public roots would take
+# much of the time that a connection may need.
+ONE_ROOT = "/usr/share/ca-certificates/mozilla/ISRG_Root_X1.crt"
+
+
 def read_chain(node: Node, url: str, trusted: Path | None = None, **environment: str) -> str:
     """Returns the error of a command that reads the registry through this URL."""
     command = [program("novakmsctl"), "whoami", "--identity", str(node.dir / "app.key"), "--kms-app-id",
@@ -183,6 +188,8 @@ def read_chain(node: Node, url: str, trusted: Path | None = None, **environment:
     if trusted:  # A distribution's libcurl ignores SSL_CERT_FILE.
         script = 'mount --bind "$0" /etc/ssl/certs/ca-certificates.crt && exec "$@"'
         command = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, str(trusted), *command]
+    else:
+        environment["SSL_CERT_FILE"] = ONE_ROOT
     done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False,
                           env=harness.plain_environment(environment))
     if done.stderr.startswith("unshare:"):
