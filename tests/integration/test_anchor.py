@@ -365,7 +365,8 @@ def test_a_fetch_confirms_approved_code_and_a_rollback_needs_no_option(world, pa
     for user in pair:
         user.approve(new)
     world.cluster.await_ready(2)
-    pair[0].fetch(out="new")
+    assert "has no share from code" in pair[0].fetch(out="new").stderr
+    pair[0].fetch()
     assert pair[0].anchor() == {world.measurement(1): None, new: None}
     shutil.rmtree(pair[0].shares)
     (pair[0].home / "new").rename(pair[0].shares)

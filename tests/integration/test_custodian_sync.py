@@ -181,11 +181,23 @@ def test_only_a_node_with_the_folders_secrets_confirms_an_approval(world: World,
         relay_shares(world, new, lambda text: without(APPROVAL_LINES + "|text-tag", text))
         witness.handlers = {**world.relays("NodeService/GetStatus"),
                             "ListApprovals": lambda _: listed, "GetRotation": lambda _: report}
-        for root, uses_newest in (b"\1" * 32, True), (world.hash, False), (world.hash, True):
+        for root, uses_newest, reason in ((world.hash, False, "generation of your last sync"),
+                                          (b"\1" * 32, True, "retry: .*shares/share-3")):
             listed.master_secret_hash, report.held[0].is_used = root, uses_newest
-            user.run(*SYNC, code=None)
-            user.fetch()
-            assert (user.anchor()[code] is None) == (root == world.hash and uses_newest)
+            for done in user.run(*SYNC, code=1), user.fetch():
+                assert re.search(reason, done.stderr) and user.anchor()[code] is not None
+        listed.master_secret_hash = world.hash
+
+        # The witness matches the only share of this folder, which the approved code has supplied.
+        settings, = user.home.rglob(".sync-*")
+        saved = settings.read_text()
+        for remembered, reason in ("11" * 32, "your last sync"), (None, "has no share from code"):
+            settings.write_text(json.dumps({**json.loads(saved), "generation_hash": remembered}))
+            for done in user.run(*SYNC, "--out", "empty", code=1), user.fetch(out="empty"):
+                assert reason in done.stderr and user.anchor()[code] is not None
+        settings.write_text(saved)
+        user.fetch()
+        assert user.anchor()[code] is None
     user.approve(code, "--withdraw")
     user.anchor("remove", code)
 
@@ -207,10 +219,14 @@ def test_an_interrupted_sync_is_repeated_beside_an_old_node(world: World, users:
 
 def test_the_owner_cannot_keep_former_code_in_an_anchor(world: World, users: list[User]) -> None:
     """That code would issue the next generation's shares to its own list of custodians."""
-    (first, second, _), cluster = users, world.cluster
+    (first, second, third), cluster = users, world.cluster
     old, current, coming = map(world.measurement, (1, 2, 4))
     second.run(*SYNC, code=None)
     assert list(second.anchor()) == [old, current]
+    third.anchor("add", current)
+    next(third.home.rglob(".sync-*")).unlink()  # As if they had only fetched until after the rotation.
+    assert "anchor add" in third.run(*SYNC, *third.key, "--out", "shares", code=None).stderr
+    assert list(third.anchor()) == [current]
     cluster.await_voters()
     cluster.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, 1)
     cluster.kill(1)  # Its instance stays listed.

@@ -13,10 +13,27 @@
 #include "base/text.h"
 #include "novakmsctl/commands/recovery/share_file.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/trust.h"
 
 #define FILE_BYTES_MAX 12288
 /* Before the anchor's name. The file is hidden, so that it is not taken for a renamed anchor. */
 #define PREFIX ".sync-"
+
+static enum ctl_exit name_file(struct ctl_settings *settings, const struct ctl_options *o,
+                               const struct ctl_cluster *cluster) {
+    if (!ctl_anchor_path(o, cluster, settings->path)) {
+        return CTL_OTHER;
+    }
+    const size_t len = strlen(settings->path);
+    if (len == 0 || len + sizeof(PREFIX) > PATH_MAX) {
+        ctl_complain("there is no place for your anchor and settings: give --anchor-dir DIR.");
+        return CTL_USAGE;
+    }
+    char *name = strrchr(settings->path, '/') + 1;
+    memmove(name + sizeof(PREFIX) - 1, name, strlen(name) + 1);
+    memcpy(name, PREFIX, sizeof(PREFIX) - 1);
+    return CTL_DONE;
+}
 
 static enum ctl_exit find_cluster(struct ctl_settings *settings, struct ctl_options *o) {
     struct ctl_anchor_survey survey;
@@ -36,18 +53,7 @@ static enum ctl_exit find_cluster(struct ctl_settings *settings, struct ctl_opti
                      "several clusters, add --registry 0x... and --kms-app-id N.");
         return CTL_USAGE;
     }
-    if (!ctl_anchor_path(o, &cluster, settings->path)) {
-        return CTL_OTHER;
-    }
-    const size_t len = strlen(settings->path);
-    if (len == 0 || len + sizeof(PREFIX) > PATH_MAX) {
-        ctl_complain("there is no place for your anchor and settings: give --anchor-dir DIR.");
-        return CTL_USAGE;
-    }
-    char *name = strrchr(settings->path, '/') + 1;
-    memmove(name + sizeof(PREFIX) - 1, name, strlen(name) + 1);
-    memcpy(name, PREFIX, sizeof(PREFIX) - 1);
-    return CTL_DONE;
+    return name_file(settings, o, &cluster);
 }
 
 static const char *saved_text(const struct ctl_settings *settings, const char *name) {
@@ -116,6 +122,18 @@ static struct search search_for_remembered(const struct ctl_settings *settings) 
     search.has_hash =
         hex != NULL && hex_decode(span_str(hex), search.hash, sizeof(search.hash)).err == E_OK;
     return search;
+}
+
+bool ctl_settings_read_generation(const struct ctl_options *o,
+                                  uint8_t hash[static GENERATION_HASH_BYTES], bool *has_hash) {
+    AUTO(ctl_settings_close) struct ctl_settings settings = { 0 };
+    if (name_file(&settings, o, &o->trust->cluster) != CTL_DONE || !read_file(&settings)) {
+        return false;
+    }
+    const struct search last = search_for_remembered(&settings);
+    memcpy(hash, last.hash, sizeof(last.hash));
+    *has_hash = last.has_hash;
+    return true;
 }
 
 bool ctl_settings_check_descent(const struct ctl_settings *settings, const char *dir) {
@@ -230,8 +248,9 @@ bool ctl_settings_has_rotated(const struct ctl_settings *settings,
                               const struct ctl_receipt *receipt) {
     const struct search last = search_for_remembered(settings);
     return receipt->pending.id[0] != '\0' ||
-           (receipt->current.id[0] != '\0' && last.has_hash &&
-            !generation_hash_equal(last.hash, receipt->current.hash));
+           (receipt->current.id[0] != '\0' &&
+            (last.has_hash ? !generation_hash_equal(last.hash, receipt->current.hash)
+                           : receipt->current.generation != 0));
 }
 
 struct newest {

@@ -27,6 +27,10 @@ bool ctl_settings_check_folder(const struct ctl_settings *settings, const char *
 /* Returns false if `dir` still has no such share after a fetch, so that the fetched share is of another branch. */
 bool ctl_settings_check_descent(const struct ctl_settings *settings, const char *dir);
 
+/* Reads the generation of the last successful sync, if any, for the cluster of o->trust. Only code with a permanent
+ * entry in the anchor has supplied it. Returns false on an error. */
+bool ctl_settings_read_generation(const struct ctl_options *o,
+                                  uint8_t hash[static GENERATION_HASH_BYTES], bool *has_hash);
 /* Writes the path of the text of the newest share in the remembered folder that yields the last sync's generation.
  * Returns false if there is none. */
 bool ctl_settings_find_text(const struct ctl_settings *settings, char path[static PATH_MAX]);
@@ -35,7 +39,8 @@ enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };
 /* Compares a fetched share with those of the last successful sync. */
 enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
                                          const struct ctl_saved_share *share);
-/* Returns true if the fetch has saved a pending share, or one of another generation than the last successful sync. */
+/* Returns true if the fetch has saved a pending share, or one of another generation than the last successful sync.
+ * Settings that name no generation stand for generation 0. */
 bool ctl_settings_has_rotated(const struct ctl_settings *settings,
                               const struct ctl_receipt *receipt);
 /* Writes the completed options and the receipt's shares to the file, unless it has them. Returns false on an error. */

@@ -46,10 +46,9 @@ struct sync {
     struct chain_inventory inventory;
     struct progress progress;
     struct ctl_receipt receipt;
-    struct client_measurements
-        approved; /* Entries that lapse, and have had a threshold of approvals. */
+    struct ctl_vouched approved;
     json_t *dropped;
-    bool lapses;      /* The share's code is such an entry, but was not seen with that threshold. */
+    bool lapses;      /* The share's code has an entry that lapses, and nobody vouches for it. */
     bool awaits_code; /* A live version has such an entry, which only an old node can confirm. */
     bool keeps_revoked;
     bool has_warned;  /* Of the revoked code. */
@@ -123,6 +122,10 @@ static enum ctl_exit drop(struct sync *s, const struct ctl_anchor_change *change
         if (json_array_append_new(s->dropped, json_string(hex)) != 0) {
             return ctl_json_print(NULL);
         }
+    }
+    if (change->measurements.count > 0) {
+        ctl_warn("if removed code must serve again, and you still trust it and its list of "
+                 "custodians, restore it with `novakmsctl anchor add`.");
     }
     return CTL_DONE;
 }
@@ -238,10 +241,8 @@ static enum ctl_exit look(struct sync *s) {
     for (size_t i = 0; i < s->nodes->count; i++) {
         note_node(s, &s->nodes->at[i]);
     }
-    if (s->progress.live_count > 1) {
-        ctl_vouch_collect(o, s->nodes, &s->approved);
-    }
-    s->progress.approved_count = s->approved.count;
+    ctl_vouch_collect(o, s->nodes, &s->approved);
+    s->progress.approved_count = s->approved.code.count;
     return code;
 }
 
@@ -269,8 +270,7 @@ static enum ctl_exit fetch_and_confirm(struct sync *s) {
     note_share(s, &s->receipt.current);
     note_share(s, &s->receipt.pending);
     const struct ctl_node *issuer = s->receipt.node;
-    if (fetched == CTL_DONE && ctl_trust_lapses(o->trust, issuer->measurement)) {
-        ctl_vouch_collect(o, s->nodes, &s->approved); /* The folder may have been empty before. */
+    if (fetched == CTL_DONE) {
         CTL_TRY(ctl_vouch_confirm(o, issuer, &s->approved));
     }
     if (ctl_settings_has_rotated(&s->settings, &s->receipt)) {

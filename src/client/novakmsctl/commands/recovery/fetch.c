@@ -58,6 +58,7 @@ struct fetching {
     struct fetched pending;
     struct ctl_share_file there; /* Scratch for a text in the folder. */
     struct place other;
+    struct ctl_vouched vouched;
     bool has_forked;
 };
 
@@ -330,6 +331,7 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
     }
     hex_encode((struct span){ text->digests[text->number - 1], SHA256_BYTES }, fetched->saved.id);
     memcpy(fetched->saved.hash, share_text_secret(text), sizeof(fetched->saved.hash));
+    fetched->saved.generation = text->generation;
     return true;
 }
 
@@ -455,15 +457,11 @@ static enum ctl_exit fetch_pending(struct fetching *f) {
 }
 
 static enum ctl_exit confirm_code(const struct fetching *f) {
-    struct client_measurements vouched = { 0 };
-    if (!ctl_trust_lapses(f->options->trust, f->node->measurement)) {
-        return CTL_DONE;
-    }
-    ctl_vouch_collect(f->options, f->nodes, &vouched);
-    if (!client_measurements_have(&vouched, f->node->measurement)) {
+    CTL_TRY(ctl_vouch_confirm(f->options, f->node, &f->vouched));
+    if (ctl_trust_lapses(f->options->trust, f->node->measurement)) {
         ctl_warn("warning: " CTL_UNVOUCHED_TEXT);
     }
-    return ctl_vouch_confirm(f->options, f->node, &vouched);
+    return CTL_DONE;
 }
 
 /* ---- What to keep ---- */
@@ -633,10 +631,14 @@ static enum ctl_exit fetch(struct fetching *f) {
     return share->pending_generation != 0 ? fetch_pending(f) : CTL_DONE;
 }
 
-static enum ctl_exit connect_and_fetch(struct fetching *f, struct ctl_key *key) {
+static enum ctl_exit connect_and_fetch(struct fetching *f, struct ctl_key *key,
+                                       bool confirms_code) {
     CTL_TRY(ctl_key_init(key, f->options));
     CTL_TRY(ctl_custody_decide_fetch(f->options, key, f->dir));
     CTL_TRY(ctl_recovery_ask(f->options, f->nodes));
+    if (confirms_code) {
+        ctl_vouch_collect(f->options, f->nodes, &f->vouched);
+    }
     return fetch(f);
 }
 
@@ -657,7 +659,7 @@ static enum ctl_exit run(const struct ctl_options *o, struct ctl_nodes *nodes,
     f->nodes = nodes;
     f->key = &key;
     f->dir = ctl_path(o->out, f->dir_buffer);
-    const enum ctl_exit code = connect_and_fetch(f, &key);
+    const enum ctl_exit code = connect_and_fetch(f, &key, receipt == NULL);
     if (code != CTL_DONE && receipt != NULL) {
         *receipt = (struct ctl_receipt){ .node = f->node,
                                          .current = f->current.saved,

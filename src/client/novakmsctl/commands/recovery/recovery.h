@@ -28,7 +28,8 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
 struct ctl_saved_share {
     char id[HEX_TEXT_BYTES(SHA256_BYTES)]; /* Its public digest. Empty: there is no share. */
     uint8_t hash[GENERATION_HASH_BYTES];   /* Of its secret. */
-    bool is_new;                           /* The folder lacked its file. */
+    uint32_t generation;
+    bool is_new; /* The folder lacked its file. */
 };
 
 /* What a fetch has saved. */
