@@ -377,7 +377,7 @@ def test_a_custodian_reviews_once_and_then_needs_one_command(world: World) -> No
     operator.write("src/main.c", "released")
     asked = [*operator.release(), "--pin", PIN]
     for words in asked, [*asked, "--reviewed", head]:
-        assert "may lack security fixes" in custodian.run(*words, status=3)
+        assert re.search("(?s)may lack security fixes.*a new --out", custodian.run(*words, status=3))
     custodian.accept(*asked, "--out", "rollback.eif")
     custodian.run(*asked, "--previous", "verified.1.eif.json")
 
@@ -433,6 +433,11 @@ def test_only_the_custodians_own_file_names_the_cluster(world: World, tmp_path: 
     origin = {"chain_id": 84532, "app_registry": REGISTRY, "kms_app_id": 1}
     custodian.write("kms.origin", json.dumps(origin))
     assert "for another cluster" in custodian.run(*asked, status=4)  # The anchor comes first.
+    report = custodian.run(*asked, "--origin", "kms.origin", status=3)
+    assert "NOT CHECKED contracts" in report and "A second cluster" in report
+    second = write_anchor(other.parent, REGISTRY)
+    custodian.run(*asked, "--origin", "kms.origin", "--out", "second.eif")
+    second.unlink()
     other.unlink()
     assert "ok contracts those of kms.origin" in custodian.run(*asked, "--out", "first.eif")
     custodian.write("kms.origin", json.dumps({**origin, "chain_id": 1}))

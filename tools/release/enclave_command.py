@@ -32,7 +32,10 @@ USUAL_OPTIONS = ("reboot=k panic=30 pci=off nomodules console=ttyS0 i8042.noaux 
                  "i8042.dumbkbd random.trust_cpu=on").split()
 NO_SOURCES = ("there are no chain sources, and a plain enclave has no Helios: run novakmsctl cluster "
               "init with --chain-sources")
-NAME_CLUSTER = "name your cluster with --anchor FILE, or --origin with the file of your first sync"
+NAME_CLUSTER = ("name your cluster: add --anchor with its file in ~/.novakms/anchors, or before "
+                "your first sync --origin FILE")
+NO_UPGRADE = "never approve it as an upgrade, because that cluster's owner would get every key"
+NEW_CLUSTER = 'if you are a custodian of both, follow "A second cluster" in docs/verify.md'
 # The vsock driver of AWS's earlier kernels leaks memory, and can deadlock under load. All nodes have the
 # same kernel and a similar load, so they would fail together.
 KERNEL_MIN = 6, 6, 62
@@ -53,6 +56,7 @@ class Identity(NamedTuple):
 
     path: Path
     roots: trust_roots.Roots
+    is_foreign: bool  # The file is an origin file, and all anchors are for other clusters.
 
 
 def build(source: Path, target: str, folder: Path) -> Built:
@@ -136,8 +140,12 @@ def check_contracts(record: Record, identity: Identity | None, is_unchanged: boo
     problems = [f"{label} is not {value}, so the registry may have an administrator"
                 for label, value in wanted.items() if record.trusts.get(label) != [value]]
     if identity:
-        problems += [f"{label} is not {value[0]}, as in {identity.path}: it is for another cluster"
-                     for label, value in identity.roots.items() if record.trusts.get(label) != value]
+        others = [f"{label} is not {value[0]}, as in {identity.path}: it is for another cluster"
+                  for label, value in identity.roots.items() if record.trusts.get(label) != value]
+        problems += [*others, NO_UPGRADE, NEW_CLUSTER] if others else []
+        if identity.is_foreign and not problems:
+            return Check("contracts", NOT_CHECKED, [
+                f"{identity.path} is for another cluster than your anchors", NO_UPGRADE, NEW_CLUSTER])
         return verdict("contracts", problems, f"those of {identity.path}")
     if problems:
         return Check("contracts", FAILED, problems)
@@ -168,7 +176,8 @@ def check_code(repository: Repository, reviewed: str, commit: str, previous: Rec
             f"nothing was built, because {reviewed} does not contain {previous.reviewed},",
             "which you verified last, so it may lack security fixes",
             "add --reviewed with that release or a later one",
-            "for a deliberate rollback, add --previous with your record of that older release"])
+            "for a deliberate rollback, add --previous with your record of that older release,",
+            "or without such a record, name a new --out, and review the image like a first one"])
     if changed := repository.changed_code(reviewed, commit):
         return Check("code", NOT_CHECKED, [
             f"nothing was built, because the commit has other code than {reviewed}:",
@@ -310,8 +319,8 @@ def read_previous(repository: Repository, options: argparse.Namespace) -> Record
 
 def read_identity(repository: Repository, options: argparse.Namespace) -> Identity | None:
     anchor, origin = options.anchor, options.origin
+    anchors = [] if anchor else enclave_record.find_anchors()
     if not anchor and not origin:
-        anchors = enclave_record.find_anchors()
         if len(anchors) == 1:
             anchor = anchors[0]
         elif not anchors and os.path.lexists("kms.origin"):
@@ -323,7 +332,8 @@ def read_identity(repository: Repository, options: argparse.Namespace) -> Identi
     roots = enclave_record.read_anchor(anchor) if anchor else enclave_record.read_origin(origin)
     if roots is None:
         raise Failure(f"{anchor} is not an anchor: copy it from ~/.novakms/anchors, and keep its name")
-    return Identity(anchor or origin, roots)
+    is_foreign = bool(anchors) and roots not in map(enclave_record.read_anchor, anchors)
+    return Identity(anchor or origin, roots, is_foreign)
 
 
 def check_identity(record: Record, identity: Identity | None, previous: Record | None,
@@ -374,7 +384,8 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
     checks += [check_pin(record.trusts, options.pin)] if options.pin else []
     checks += [check_review(built, record, previous, options)] if options.verifies else []
     if status := conclude(checks, refusal):
-        if not options.verifies and any(check[:2] == ("cluster", FAILED) for check in checks):
+        results = {check[:2] for check in checks}
+        if ("cluster", FAILED) in results and (not options.verifies or ("contracts", OK) in results):
             say("Each cluster needs its own --out.")
         return status
     if options.verifies:
