@@ -122,7 +122,10 @@ class Intruder(Hostile):
             document = self.document(node_pb.GetAttestationRequest.FromString(payload).nonce)
             return None if document is None else node_pb.GetAttestationResponse(document=document)
         self.other_calls.append(name)
-        return super()._call(method, payload)
+        response = super()._call(method, payload)
+        if name == "GetStatus":  # A node on AppRegistry ignores a member without this contract.
+            response.generations_contract = self.state().generations_contract
+        return response
 
     def call(self, number: int, method: str, **fields: Any) -> Any:
         """Calls a method of PeerService, and claims to hold the secret with `self.hash`."""

@@ -31,7 +31,7 @@ struct peer {
     struct state_clock_witness date; /* Its wall clock at its last response; zero if none. */
     uint64_t liveness_at_ms;         /* When the open request of liveness.c was sent, or 0. */
     bool is_listed;
-    struct adoption_cluster named; /* By its last response. */
+    struct adoption_cluster named; /* By its responses. */
     bool was_off_branch;           /* Its last response failed cluster_shares_branch. */
     bool is_polled;                /* A request of cluster_poll_generations is open. */
     uint64_t kept_until_ms;        /* An unlisted peer that was used recently is kept until then. */
@@ -155,6 +155,8 @@ const char *cluster_excluded(const struct cluster *c, const struct peer *peer);
 /* Record the cluster that a response names. Return why the response must be ignored, or NULL. state may be NULL. */
 const char *cluster_note_status(struct peer *peer, const Novakms__V1__GetStatusResponse *status);
 const char *cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
+/* Returns the outcome of a failed call. Without a response, it forgets the peer's cluster: another build may respond next. */
+const struct rpc_outcome *cluster_note_failure(struct peer *peer);
 /* Returns true if the peer uses this node's branch of generations. With NULL, its latest report counts. */
 bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state);
 /* Like cluster_note_state, for a response with data or votes. Returns why it must be ignored, or NULL. */

@@ -49,7 +49,9 @@ static bool address_in(ProtobufCBinaryData in, const char *field, struct wallet 
 
 bool peer_cluster_in(const Novakms__V1__PeerState *in, struct adoption_cluster *out,
                      struct status *why) {
-    *out = (struct adoption_cluster){ .chain_id = in->chain_id, .kms_app_id = in->kms_app_id };
+    out->chain_id = in->chain_id != 0 ? in->chain_id : out->chain_id;
+    out->kms_app_id = in->kms_app_id != 0 ? in->kms_app_id : out->kms_app_id;
+    out->kms_generations = (struct wallet){ 0 };
     return address_in(in->app_registry, "state.app_registry", &out->app_registry, why) &&
            address_in(in->kms_registry, "state.kms_registry", &out->kms_registry, why) &&
            address_in(in->generations_contract, "state.generations_contract", &out->kms_generations,

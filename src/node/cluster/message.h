@@ -37,7 +37,8 @@ static inline struct peer_limits peer_limits_of(const struct store_cfg *cfg,
 /* Returns a static message if this node exchanges nothing with a member that names this cluster, or NULL. */
 const char *peer_cluster_fault(const struct state_shared *shared,
                                const struct adoption_cluster *named);
-/* Reads only the chain, the app id and the contracts of a state. */
+/* Updates *out with the chain, the app id and the contracts of a state. What the state omits stays, because some
+ * responses lack those fields. Only an omitted KMSGenerations means that the build has none. */
 bool peer_cluster_in(const Novakms__V1__PeerState *in, struct adoption_cluster *out,
                      struct status *why);
 bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out, struct status *why);

@@ -66,10 +66,7 @@ static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data)
     } else if (answer != NULL) {
         cluster_pull_failed(c, op->ticket, false, fault);
     } else {
-        const struct rpc_outcome *outcome = rpc_channel_outcome(op->peer->channel);
-        if (outcome->executed != RPC_ANSWERED && outcome->status.code != STATUS_CANCELLED) {
-            op->peer->named = (struct adoption_cluster){ 0 }; /* Another build may respond next. */
-        }
+        const struct rpc_outcome *outcome = cluster_note_failure(op->peer);
         cluster_pull_failed(c, op->ticket, says_starting(outcome), outcome->status.text);
     }
     free(op);

@@ -417,6 +417,19 @@ static void test_voter_set_travels(void **state) {
     assert_memory_equal(&first, &second, sizeof(first));
 }
 
+static void test_partial_state_keeps_the_known_cluster(void **state) {
+    (void)state;
+    const Novakms__V1__PeerState partial = { .kms_app_id = 9 };
+    struct adoption_cluster known = { 1, 2, { { 3 } }, { { 4 } }, { { 5 } } };
+    struct status why = { 0 };
+    assert_true(peer_cluster_in(&partial, &known, &why));
+    assert_int_equal(known.chain_id, 1);
+    assert_int_equal(known.kms_app_id, 9);
+    assert_int_equal(known.app_registry.bytes[0], 3);
+    assert_int_equal(known.kms_registry.bytes[0], 4);
+    assert_true(wallet_is_zero(&known.kms_generations));
+}
+
 static void test_request_travels(void **state) {
     (void)state;
     struct replica_request first;
@@ -468,13 +481,17 @@ static void test_digests_are_read(void **state) {
 #define PART_TEST(function) cmocka_unit_test_setup_teardown(function, open_parts, close_parts)
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(refusal_rows) + 6];
+    struct CMUnitTest tests[TEST_ROWS(refusal_rows) + 7];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_refusal, refusal_rows);
     const struct CMUnitTest others[] = {
-        PART_TEST(test_limits_are_allowed), PART_TEST(test_records_in_any_parts),
-        PART_TEST(test_no_memory),          PART_TEST(test_voter_set_travels),
-        PART_TEST(test_request_travels),    PART_TEST(test_digests_are_read),
+        PART_TEST(test_limits_are_allowed),
+        PART_TEST(test_records_in_any_parts),
+        PART_TEST(test_no_memory),
+        PART_TEST(test_voter_set_travels),
+        PART_TEST(test_partial_state_keeps_the_known_cluster),
+        PART_TEST(test_request_travels),
+        PART_TEST(test_digests_are_read),
     };
     memcpy(tests + count, others, sizeof(others));
     return cmocka_run_group_tests_name("peer_message", tests, NULL, NULL);
