@@ -12,6 +12,7 @@
 #include <curl/curl.h>
 
 #include "base/clock.h"
+#include "base/poison.h"
 #include "base/text.h"
 
 #define POLL_MS 200
@@ -64,8 +65,10 @@ static RC append_body(struct transfer *t, struct span data) {
     ENSURE(body != NULL, NOMEM);
     response->body = body;
     t->body_bytes = bytes;
+    UNPOISON(body + response->body_len, data.len);
     memcpy(body + response->body_len, data.ptr, data.len);
     response->body_len += data.len;
+    POISON(body + response->body_len, bytes - response->body_len);
     return OK;
 }
 

@@ -11,6 +11,7 @@
 #include <mbedtls/constant_time.h>
 
 #include "base/lock_limit.h"
+#include "base/poison.h"
 
 void secret_wipe(void *ptr, size_t len) {
     explicit_bzero(ptr, len);
@@ -20,8 +21,8 @@ static size_t guard_bytes(void) {
     return (size_t)sysconf(_SC_PAGESIZE);
 }
 
-/* The system calls round each length up to whole pages. The guard pages are not locked and take no
- * memory. A secret costs at most three of the process's mappings (vm.max_map_count). */
+/* The system calls round each length up to whole pages. The guard pages take no memory. A secret
+ * costs at most three of the process's mappings (vm.max_map_count). */
 RC secret_init(struct secret *s, size_t len) {
     *s = (struct secret){ 0 };
     ENSURE(len > 0 && len <= SIZE_MAX / 2, NOMEM);
@@ -34,6 +35,7 @@ RC secret_init(struct secret *s, size_t len) {
         (void)munmap(mapped, mapped_bytes);
         return ERR(NOMEM);
     }
+    POISON(p + len, -len % guard_bytes()); /* The rest of the last page. */
     lock_limit_take(len);
     *s = (struct secret){ p, len };
     return OK;
@@ -44,6 +46,7 @@ void secret_close(struct secret *s) {
         return;
     }
     secret_wipe(s->ptr, s->len);
+    UNPOISON(s->ptr, s->len + -s->len % guard_bytes());
     (void)munmap(s->ptr - guard_bytes(), s->len + 2 * guard_bytes());
     lock_limit_give_back(s->len);
     *s = (struct secret){ 0 };

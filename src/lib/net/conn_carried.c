@@ -3,6 +3,7 @@
  * clients do this, so the buffers are allocated on first use. */
 #include <stdlib.h>
 
+#include "base/poison.h"
 #include "net/conn_internal.h"
 
 struct conn_carried {
@@ -25,11 +26,13 @@ RC net_conn_unwrap(struct net_conn *conn, struct span bytes, struct span *out) {
                            .out = { carried->out, 0, sizeof(carried->out) } };
     struct rc rc = OK;
     size_t len = 0;
+    UNPOISON(carried->in, sizeof(carried->in));
     while (rc.err == E_OK && len < sizeof(carried->in)) {
         size_t n = 0;
         rc = tls_read(conn->carrier, &step, carried->in + len, sizeof(carried->in) - len, &n);
         len += n;
     }
+    POISON(carried->in + len, sizeof(carried->in) - len);
     net_conn_send_raw(conn, writer_span(&step.out)); /* An alert, if anything. */
     *out = (struct span){ carried->in, len };
     return rc.err == E_AGAIN ? OK : rc;

@@ -32,7 +32,8 @@ static int close_wallet(void **state) {
 
 static struct identity_credential_cfg good_cfg(void) {
     return (struct identity_credential_cfg){ &signer, CHAIN, "kms-1.example.com",
-                                             NOW,     3600,  IDENTITY_OFFER_NONE };
+                                             NOW,     3600,  IDENTITY_OFFER_NONE,
+                                             NULL };
 }
 
 struct host_row {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "base/secret.h"
 #include "http/text.h"
 #include "net/buffer.h"
 #include "test.h"
@@ -33,6 +34,13 @@ static void test_arena(void **state) {
         assert_guarded(first);
         assert_guarded(second);
     }
+}
+
+static void test_secret(void **state) {
+    (void)state;
+    AUTO(secret_close) struct secret s = { 0 };
+    assert_ok(secret_init(&s, 33));
+    assert_ends((struct span){ s.ptr, s.len });
 }
 
 static void test_buffer(void **state) {
@@ -99,9 +107,8 @@ static void test_connection(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_arena),
-        cmocka_unit_test(test_buffer),
-        cmocka_unit_test(test_text),
+        cmocka_unit_test(test_arena),      cmocka_unit_test(test_secret),
+        cmocka_unit_test(test_buffer),     cmocka_unit_test(test_text),
         cmocka_unit_test(test_connection),
     };
     return cmocka_run_group_tests_name("poison", tests, NULL, NULL);
