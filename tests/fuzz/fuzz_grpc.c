@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* All that a client sends after HTTP/2's preface, to a real server over a socket. Whatever it is, the
- * connection ends, and leaves no call and no buffer behind. */
+ * connection ends, and leaves no call and no buffer behind. An input that starts with "N" continues
+ * with the frames of the native protocol instead. */
 #include <nghttp2/nghttp2.h>
 #include <sched.h>
 #include <stdlib.h>
@@ -55,10 +56,16 @@ static RC talk(const uint8_t *data, size_t size) {
     uint8_t answers[4096];
     int fds[2];
     ENSURE(socketpair(AF_UNIX, SOCK_STREAM, 0, fds) == 0, IO);
-    (void)send(fds[0], NGHTTP2_CLIENT_MAGIC, NGHTTP2_CLIENT_MAGIC_LEN, 0);
+    const bool is_native = size > 0 && data[0] == 'N';
+    if (is_native) {
+        data++;
+        size--;
+    } else {
+        (void)send(fds[0], NGHTTP2_CLIENT_MAGIC, NGHTTP2_CLIENT_MAGIC_LEN, 0);
+    }
     (void)send(fds[0], data, size < INPUT_BYTES_MAX ? size : INPUT_BYTES_MAX, 0);
     (void)shutdown(fds[0], SHUT_WR);
-    struct rc rc = rpc_server_adopt(server, fds[1], true);
+    struct rc rc = rpc_server_adopt(server, fds[1], !is_native);
     for (ssize_t len = 1; len > 0;) {
         len = recv(fds[0], answers, sizeof(answers), 0);
     }

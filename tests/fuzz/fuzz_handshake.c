@@ -15,6 +15,7 @@
 
 #include <mbedtls/version.h>
 
+#include "base/secret.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
@@ -207,6 +208,8 @@ static enum kind check_identity(const struct tls *server) {
     const struct identity_ticket *ticket = tls_peer_ticket(server);
     if (ticket != NULL) {
         ASSERT(ticket->app_id == 7 && ticket->expires_at_ms == INT64_MAX);
+        static const uint8_t issued[sizeof(ticket->grant_hash)] = { 1 };
+        ASSERT(secret_equal(ticket->grant_hash, issued, sizeof(issued)));
         return KIND_TICKET;
     }
     return tls_peer_tee(server)->state == IDENTITY_TEE_PROVEN ? KIND_ENCLAVE : KIND_WALLET;

@@ -3,8 +3,11 @@
  * dispatch table and handlers. The input is a script (methods/script.h). If it starts with the line "enclave", the node
  * runs as in an enclave. The harness signs whatever the callers "owner" and "delegate" request.
  *
- * Every call must end by its deadline, and no handler may run for a kind of caller that its row excludes. The corpus
- * must make every handler succeed, so a new method needs a line in corpus/methods. To see each call's result:
+ * Every call must end by its deadline, and no handler may run without the certificate, membership or signature that
+ * its row requires. Custodians' proofs have no such assertion, because every caller here can make them.
+ *
+ * The corpus must make every handler succeed, so a new method needs a line in corpus/methods. To see each call's
+ * result:
  *
  *   NOVA_FUZZ_TRACE=1 build/tests/fuzz/replay_methods tests/fuzz/corpus/methods */
 #include <stdio.h>
@@ -51,18 +54,17 @@ static struct span sign(struct arena *arena, enum world_party signer, struct spa
     return (struct span){ signature->bytes, sizeof(signature->bytes) };
 }
 
+static bool can_sign(enum world_party party) {
+    return party == WORLD_OWNER || party == WORLD_DELEGATE;
+}
+
 /* Adds the signatures for the text that the node has made of the request. The node then verifies them. */
 FUZZ_WRAP(method_verify);
 RC wrap_method_verify(struct method_call *m) {
     const enum world_party party = party_of(m->rpc->session);
     struct method_claim *claim = &m->claim;
-    if (claim->text.len == 0 || claim->was_verified) {
+    if (claim->text.len == 0 || claim->was_verified || !can_sign(party)) {
         return real_method_verify(m);
-    }
-    if (party != WORLD_OWNER && party != WORLD_DELEGATE) {
-        TRY(real_method_verify(m));
-        ASSERT(m->row->signing->is_waived_in_development && !m->env->shared.is_on_chain);
-        return OK;
     }
     claim->pass.own.signature = sign(m->arena, party, claim->text);
     struct permission permission = { .chain_id = m->env->shared.chain_id,
@@ -87,9 +89,21 @@ static void note_handler(const struct rpc_call *call, const struct method_row *r
     handlers[call->wire_id].has_run = true;
 }
 
+static bool needs_signature(const struct method_call *m) {
+    const struct method_row *row = m->row;
+    if (row->caller < METHOD_BY_APP_OWNER || m->claim.was_verified) {
+        return false;
+    }
+    if (m->claim.text.len == 0) {
+        return row->caller != METHOD_BY_REGISTRY_OWNER_IF_CLAIMED;
+    }
+    return !row->signing->is_waived_in_development || m->env->shared.is_on_chain;
+}
+
 FUZZ_WRAP(method_guard);
 bool wrap_method_guard(struct method_call *m, const void *in) {
     const bool is_allowed = real_method_guard(m, in);
+    ASSERT(!is_allowed || !needs_signature(m) || can_sign(party_of(m->rpc->session)));
     if (is_allowed && m->row->serve != NULL) {
         note_handler(m->rpc, m->row);
     }

@@ -2,7 +2,8 @@
 /* A real node, assembled by node_run, on one thread with a simulated clock and no sockets.
  *
  * These parts are stand-ins: the registry's source, the enclave's attestation device, the verdict on a member's code,
- * and the thread that encrypts the master secret for a member. The node makes no calls to other members. */
+ * and the thread that encrypts the master secret for a member. The node makes no calls to other members. The callers
+ * share a TLS session that has had no handshake, some tables have only 16 entries, and the HTTP API is off. */
 #pragma once
 
 #include "dispatch/feature.h"
