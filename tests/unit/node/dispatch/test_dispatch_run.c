@@ -332,7 +332,7 @@ static void test_put_goes_on_without_its_callers_write(void **state) {
 /* First for what its caller has written, then for acknowledgements. */
 static void test_put_waits_twice(void **state) {
     (void)state;
-    struct worker w;
+    static struct worker w; /* Too large for this stack frame. */
     struct roaming_put p;
     open_roaming(&w, 60000);
     fixture_set_members(&w.f, 1);
