@@ -354,7 +354,7 @@ static void test_put_waits_twice(void **state) {
 /* That nothing may be waited for does not end the wait for acknowledgements. */
 static void test_no_wait_but_for_acknowledgements(void **state) {
     (void)state;
-    struct worker w;
+    static struct worker w; /* Too large for this stack frame. */
     struct roaming_put p;
     open_roaming(&w, 0);
     fixture_set_members(&w.f, 1);
