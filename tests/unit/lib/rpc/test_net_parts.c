@@ -2,6 +2,7 @@
 /* The server's parts without sockets: kept bytes, deadlines, placement, latency buckets. */
 #include <unistd.h>
 
+#include "base/poison.h"
 #include "rpc/shared.h"
 #include "test.h"
 
@@ -94,6 +95,7 @@ static void test_buffer_wipes(void **state) {
     net_buffer_consume(&b, 1000, &budget);
     assert_ok(net_buffer_append(&b, SPAN_LIT("x"), &budget));
     assert_int_equal(b.len, 25);
+    UNPOISON(b.ptr, b.bytes);
     for (size_t i = b.len; i < b.bytes; i++) {
         assert_int_equal(b.ptr[i], 0);
     }
