@@ -39,14 +39,6 @@ const char *cluster_note_status(struct peer *peer, const Novakms__V1__GetStatusR
     return cluster_note_state(peer, &named);
 }
 
-const struct rpc_outcome *cluster_note_failure(struct peer *peer) {
-    const struct rpc_outcome *outcome = rpc_channel_outcome(peer->channel);
-    if (outcome->executed != RPC_ANSWERED && outcome->status.code != STATUS_CANCELLED) {
-        peer->named = (struct adoption_cluster){ 0 };
-    }
-    return outcome;
-}
-
 /* Returns true if the peer can hold this node's generations. */
 static bool has_contract(const struct peer *peer) {
     return cluster_excluded(peer->cluster, peer) == NULL &&
@@ -85,7 +77,7 @@ static void on_probe(const Novakms__V1__GetStatusResponse *answer, void *closure
     struct probe *probe = closure_data;
     struct peer *peer = probe->peer;
     const char *fault = answer != NULL ? cluster_note_status(peer, answer)
-                                       : cluster_note_failure(peer)->status.text;
+                                       : rpc_channel_outcome(peer->channel)->status.text;
     if (probe->todo.kind == REPLICA_IDLE) {
         peer->is_polled = false;
     } else if (fault == NULL) {

@@ -155,8 +155,6 @@ const char *cluster_excluded(const struct cluster *c, const struct peer *peer);
 /* Record the cluster that a response names. Return why the response must be ignored, or NULL. state may be NULL. */
 const char *cluster_note_status(struct peer *peer, const Novakms__V1__GetStatusResponse *status);
 const char *cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
-/* Returns the outcome of a failed call. Without a response, it forgets the peer's cluster: another build may respond next. */
-const struct rpc_outcome *cluster_note_failure(struct peer *peer);
 /* Returns true if the peer uses this node's branch of generations. With NULL, its latest report counts. */
 bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state);
 /* Like cluster_note_state, for a response with data or votes. Returns why it must be ignored, or NULL. */

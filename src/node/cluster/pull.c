@@ -66,7 +66,12 @@ static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data)
     } else if (answer != NULL) {
         cluster_pull_failed(c, op->ticket, false, fault);
     } else {
-        const struct rpc_outcome *outcome = cluster_note_failure(op->peer);
+        const struct rpc_outcome *outcome = rpc_channel_outcome(op->peer->channel);
+        /* Another build may respond next. But a host can drop a call, so that lifts no exclusion. */
+        if (outcome->executed != RPC_ANSWERED && outcome->status.code != STATUS_CANCELLED &&
+            cluster_excluded(c, op->peer) == NULL) {
+            op->peer->named = (struct adoption_cluster){ 0 };
+        }
         cluster_pull_failed(c, op->ticket, says_starting(outcome), outcome->status.text);
     }
     free(op);

@@ -56,12 +56,11 @@ static void compare_cb(void *ctx, struct ctl_share_file *file, const char *share
         return;
     }
     const struct custody_share share = ctl_share_describe(text, &file->lineage);
-    const bool is_left_behind = c->has_synced && !custody_yields(&share, c->synced);
     /* A fetch refuses a text that names other code than its sender's. */
     c->has_trusted_share =
         c->has_trusted_share || is_permanent(c->options->trust, text->measurement);
-    c->lacks_secret = !is_root(c, text->secret_hash) ||
-                      !(is_left_behind || uses(c, share.hash) || is_off_chain(c->options, text));
+    c->lacks_secret =
+        !is_root(c, text->secret_hash) || !(uses(c, share.hash) || is_off_chain(c->options, text));
     if (c->lacks_secret) {
         status_set(
             c->doubt, STATUS_FAILED_PRECONDITION,
@@ -89,7 +88,8 @@ static bool uses_own_secrets(const struct ctl_options *o, const struct ctl_node 
     }
     status_set(doubt, STATUS_FAILED_PRECONDITION, "%s",
                c.has_synced ? "it does not use the generation of your last sync."
-                            : "this folder has no share from code that your anchor keeps.");
+                            : "this folder has no share from code that your anchor keeps; "
+                              "retry with your second copy.");
     return false;
 }
 
