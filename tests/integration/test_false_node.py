@@ -15,8 +15,6 @@ from harness import UNIMPLEMENTED, CallError, eventually, frame_pb, node_pb, pro
 from test_approval import recovery_pb
 from users import User, small_world
 
-pytestmark = pytest.mark.optimized  # It starts novakmsctl 500 times, which is slow under ASan.
-
 rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
