@@ -39,7 +39,7 @@ def test_each_file_has_one_valid_row() -> None:
     files = {path.stem: path for path in (ROOT / "tests/integration").glob("test_*.py")}
     assert [name for name, *_ in tier_rows() if name.startswith("test_")] == sorted(files)
     for name, tiers, *figures in tier_rows():
-        assert re.fullmatch("(quick|gate|cluster|long)(,thread)?(,optimized)?", tiers), name
+        assert re.fullmatch("(quick|medium|cluster|long)(,thread)?(,optimized)?", tiers), name
         if name in files:
             assert re.fullmatch(r"[1-9]\d* \d+( [1-9]\d*)?", " ".join(figures)), name
             is_marked = re.search(r"mark\.optimized", files[name].read_text())
@@ -48,7 +48,7 @@ def test_each_file_has_one_valid_row() -> None:
             assert any((ROOT / "tests/unit").rglob(f"test_{name[5:]}.c")), name
 
 
-@pytest.mark.parametrize("tier, cpu_s_max", [("quick", 300), ("gate", 250), ("cluster", 900),
+@pytest.mark.parametrize("tier, cpu_s_max", [("quick", 300), ("medium", 250), ("cluster", 900),
                                              ("long", 1200)])
 def test_a_tier_fits_its_time(tier: str, cpu_s_max: int) -> None:
     """If this fails, make tests cheaper, or move files to a later tier."""
@@ -58,7 +58,7 @@ def test_a_tier_fits_its_time(tier: str, cpu_s_max: int) -> None:
 @pytest.mark.parametrize("options", ["--devnet --nitro --release --package", "--quick-tests"])
 def test_only_contributors_get_a_browser_or_linter(options: str) -> None:
     def unwanted(*words: str) -> list[str]:
-        listed = run(ROOT / "tools/setup", "--list", *words, env={"NOVA_SETUP": "yes"}).stdout
+        listed = run(ROOT / "tools/setup", "--list", *words).stdout
         return re.findall(r"chromium|clang|cppcheck|shellcheck|flake8|mypy", listed)
 
     assert unwanted(*options.split()) == [] and len(set(unwanted("--test"))) == 6

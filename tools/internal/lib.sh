@@ -17,6 +17,9 @@ die() {
     exit 1
 }
 
+# refuse_argument WORD: names an unknown argument, and exits 2.
+refuse_argument() { (die "unknown argument '$1'; --help lists the arguments") || exit 2; }
+
 # jobs_max: how many compilers or tests at once.
 jobs_max() { nproc; }
 
