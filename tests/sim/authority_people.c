@@ -122,7 +122,7 @@ void authority_declare_final(struct authority_node *n) {
     const struct authority_secret *root = n->world->cluster;
     struct status why;
     if (root != NULL && n->root == root &&
-        rotation_declare_final(n->rotations[root->id], root->latest->entry.hash, &why).err ==
+        rotation_declare_final(n->rotations[root->id], root->latest->entry.hash, 0, &why).err ==
             E_OK) {
         authority_note(n, TALLY_AUTHORITY_DECLARED_FINAL, root->latest->id);
     }

@@ -521,7 +521,7 @@ const ProtobufCMessageDescriptor novakms__v1__custodian_approval__descriptor =
   (ProtobufCMessageInit) novakms__v1__custodian_approval__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[6] =
 {
   {
     "measurement",
@@ -583,18 +583,31 @@ static const ProtobufCFieldDescriptor novakms__v1__approval__field_descriptors[5
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_voided_entry",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Approval, last_voided_entry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval__field_indices_by_name[] = {
   1,   /* field[1] = approved_until_unix_s */
   3,   /* field[3] = backup_hash */
   2,   /* field[2] = custodians */
   4,   /* field[4] = final_generation_hash */
+  5,   /* field[5] = last_voided_entry */
   0,   /* field[0] = measurement */
 };
 static const ProtobufCIntRange novakms__v1__approval__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
 {
@@ -604,7 +617,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval__descriptor =
   "Novakms__V1__Approval",
   "novakms.v1",
   sizeof(Novakms__V1__Approval),
-  5,
+  6,
   novakms__v1__approval__field_descriptors,
   novakms__v1__approval__field_indices_by_name,
   1,  novakms__v1__approval__number_ranges,
@@ -868,7 +881,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_approvals_response__descripto
   (ProtobufCMessageInit) novakms__v1__list_approvals_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_descriptors[6] =
 {
   {
     "recipient",
@@ -930,10 +943,23 @@ static const ProtobufCFieldDescriptor novakms__v1__approval_decision__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_voided_entry",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ApprovalDecision, last_voided_entry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = {
   3,   /* field[3] = backup_hash */
   4,   /* field[4] = final_generation_hash */
+  5,   /* field[5] = last_voided_entry */
   1,   /* field[1] = measurement */
   0,   /* field[0] = recipient */
   2,   /* field[2] = until_unix_s */
@@ -941,7 +967,7 @@ static const unsigned novakms__v1__approval_decision__field_indices_by_name[] = 
 static const ProtobufCIntRange novakms__v1__approval_decision__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
 {
@@ -951,7 +977,7 @@ const ProtobufCMessageDescriptor novakms__v1__approval_decision__descriptor =
   "Novakms__V1__ApprovalDecision",
   "novakms.v1",
   sizeof(Novakms__V1__ApprovalDecision),
-  5,
+  6,
   novakms__v1__approval_decision__field_descriptors,
   novakms__v1__approval_decision__field_indices_by_name,
   1,  novakms__v1__approval_decision__number_ranges,

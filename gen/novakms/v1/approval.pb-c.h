@@ -71,10 +71,14 @@ struct  Novakms__V1__Approval
    * Instead of measurement: this is the state of a final generation on this node.
    */
   ProtobufCBinaryData final_generation_hash;
+  /*
+   * As in ApprovalDecision.
+   */
+  uint32_t last_voided_entry;
 };
 #define NOVAKMS__V1__APPROVAL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval__descriptor) \
-    , {0,NULL}, 0, 0,NULL, {0,NULL}, {0,NULL} }
+    , {0,NULL}, 0, 0,NULL, {0,NULL}, {0,NULL}, 0 }
 
 
 /*
@@ -167,10 +171,16 @@ struct  Novakms__V1__ApprovalDecision
    * Like backup_hash, except that the effect outlasts until_unix_s once a threshold has agreed.
    */
   ProtobufCBinaryData final_generation_hash;
+  /*
+   * With final_generation_hash: the number of the last entry that the declaration voids. A strict node
+   * requires it instead of a full contract, and accepts the declaration out of service too. Only
+   * declarations with the same number count together. It must be 0 for any other node.
+   */
+  uint32_t last_voided_entry;
 };
 #define NOVAKMS__V1__APPROVAL_DECISION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__approval_decision__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__GetApprovalChallengeRequest
@@ -192,6 +202,7 @@ struct  Novakms__V1__GetApprovalChallengeResponse
    *   NovaKMS:Withdraw:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:measurement=0xMEASUREMENT
    *   NovaKMS:AcceptBackup:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:backup=0xBACKUPHASH:UNTIL
    *   NovaKMS:DeclareFinal:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:generation=0xGENERATIONHASH:UNTIL
+   *   NovaKMS:DeclareFinal:v1:CHAIN:0xKMSREGISTRY:secret=0xHASH:generation=0xGENERATIONHASH:voids=ENTRY:UNTIL
    * A client must send the nonce only if the line is exactly what the custodian has decided, because
    * a false node can relay the challenge of another decision.
    */

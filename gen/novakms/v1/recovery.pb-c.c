@@ -1096,7 +1096,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[10] =
 {
   {
     "contract",
@@ -1206,10 +1206,23 @@ static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_strict",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, is_strict),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__recovery_generations__field_indices_by_name[] = {
   5,   /* field[5] = collecting */
   0,   /* field[0] = contract */
+  9,   /* field[9] = is_strict */
   8,   /* field[8] = keeps_branch */
   6,   /* field[6] = lacks_pin */
   3,   /* field[3] = missing */
@@ -1221,7 +1234,7 @@ static const unsigned novakms__v1__recovery_generations__field_indices_by_name[]
 static const ProtobufCIntRange novakms__v1__recovery_generations__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
 {
@@ -1231,7 +1244,7 @@ const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
   "Novakms__V1__RecoveryGenerations",
   "novakms.v1",
   sizeof(Novakms__V1__RecoveryGenerations),
-  9,
+  10,
   novakms__v1__recovery_generations__field_descriptors,
   novakms__v1__recovery_generations__field_indices_by_name,
   1,  novakms__v1__recovery_generations__number_ranges,

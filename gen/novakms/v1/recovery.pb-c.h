@@ -213,10 +213,15 @@ struct  Novakms__V1__RecoveryGenerations
    * generation `newest` to it. False up to release 0.4.0, whose nodes refuse only the last share.
    */
   protobuf_c_boolean keeps_branch;
+  /*
+   * The build has "strict on"; GetRotation has the details. `skipped` then lists the entries that custodians
+   * have voided, and the build's detached generations that the node lacks.
+   */
+  protobuf_c_boolean is_strict;
 };
 #define NOVAKMS__V1__RECOVERY_GENERATIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__recovery_generations__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0, {0,NULL}, 0 }
+    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0, {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__GetChallengeRequest

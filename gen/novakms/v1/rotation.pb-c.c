@@ -277,6 +277,51 @@ void   novakms__v1__get_rotation_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_rotation_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__strict_line__init
+                     (Novakms__V1__StrictLine         *message)
+{
+  static const Novakms__V1__StrictLine init_value = NOVAKMS__V1__STRICT_LINE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__strict_line__get_packed_size
+                     (const Novakms__V1__StrictLine *message)
+{
+  assert(message->base.descriptor == &novakms__v1__strict_line__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__strict_line__pack
+                     (const Novakms__V1__StrictLine *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__strict_line__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__strict_line__pack_to_buffer
+                     (const Novakms__V1__StrictLine *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__strict_line__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__StrictLine *
+       novakms__v1__strict_line__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__StrictLine *)
+     protobuf_c_message_unpack (&novakms__v1__strict_line__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__strict_line__free_unpacked
+                     (Novakms__V1__StrictLine *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__strict_line__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__prepare_rotation_request__init
                      (Novakms__V1__PrepareRotationRequest         *message)
 {
@@ -790,7 +835,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_rotation_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_rotation_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_rotation_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor novakms__v1__get_rotation_response__field_descriptors[15] =
 {
   {
     "chain_id",
@@ -960,6 +1005,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_rotation_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "strict",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRotationResponse, strict),
+    &novakms__v1__strict_line__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_rotation_response__field_indices_by_name[] = {
   0,   /* field[0] = chain_id */
@@ -976,11 +1033,12 @@ static const unsigned novakms__v1__get_rotation_response__field_indices_by_name[
   13,   /* field[13] = obstacle */
   8,   /* field[8] = pending */
   10,   /* field[10] = skipped */
+  14,   /* field[14] = strict */
 };
 static const ProtobufCIntRange novakms__v1__get_rotation_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_rotation_response__descriptor =
 {
@@ -990,11 +1048,114 @@ const ProtobufCMessageDescriptor novakms__v1__get_rotation_response__descriptor 
   "Novakms__V1__GetRotationResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRotationResponse),
-  14,
+  15,
   novakms__v1__get_rotation_response__field_descriptors,
   novakms__v1__get_rotation_response__field_indices_by_name,
   1,  novakms__v1__get_rotation_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_rotation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__strict_line__field_descriptors[6] =
+{
+  {
+    "pin",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StrictLine, pin),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reviewed_entry",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StrictLine, reviewed_entry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "detached",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Novakms__V1__StrictLine, n_detached),
+    offsetof(Novakms__V1__StrictLine, detached),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "blocking_entry",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StrictLine, blocking_entry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_voided_entry",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StrictLine, last_voided_entry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "refused_generation",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StrictLine, refused_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__strict_line__field_indices_by_name[] = {
+  3,   /* field[3] = blocking_entry */
+  2,   /* field[2] = detached */
+  4,   /* field[4] = last_voided_entry */
+  0,   /* field[0] = pin */
+  5,   /* field[5] = refused_generation */
+  1,   /* field[1] = reviewed_entry */
+};
+static const ProtobufCIntRange novakms__v1__strict_line__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor novakms__v1__strict_line__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.StrictLine",
+  "StrictLine",
+  "Novakms__V1__StrictLine",
+  "novakms.v1",
+  sizeof(Novakms__V1__StrictLine),
+  6,
+  novakms__v1__strict_line__field_descriptors,
+  novakms__v1__strict_line__field_indices_by_name,
+  1,  novakms__v1__strict_line__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__strict_line__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__prepare_rotation_request__field_descriptors[4] =

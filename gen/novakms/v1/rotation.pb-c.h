@@ -22,6 +22,7 @@ typedef struct Novakms__V1__RotationVoter Novakms__V1__RotationVoter;
 typedef struct Novakms__V1__PendingRotation Novakms__V1__PendingRotation;
 typedef struct Novakms__V1__GetRotationRequest Novakms__V1__GetRotationRequest;
 typedef struct Novakms__V1__GetRotationResponse Novakms__V1__GetRotationResponse;
+typedef struct Novakms__V1__StrictLine Novakms__V1__StrictLine;
 typedef struct Novakms__V1__PrepareRotationRequest Novakms__V1__PrepareRotationRequest;
 typedef struct Novakms__V1__AbandonRotationRequest Novakms__V1__AbandonRotationRequest;
 typedef struct Novakms__V1__SkipGenerationsRequest Novakms__V1__SkipGenerationsRequest;
@@ -175,10 +176,50 @@ struct  Novakms__V1__GetRotationResponse
    * Why a rotation cannot start or continue, such as a version that is not revoked; or empty.
    */
   char *obstacle;
+  /*
+   * Present if the build has "strict on", even while the node holds no secret. `skipped` is then empty.
+   */
+  Novakms__V1__StrictLine *strict;
 };
 #define NOVAKMS__V1__GET_ROTATION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_rotation_response__descriptor) \
-    , 0, {0,NULL}, {0,NULL}, 0, {0,NULL}, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, {0,NULL}, {0,NULL}, 0, {0,NULL}, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * The state of a strict node. It is for display and for the operator's checks. A custodian takes the
+ * build's settings from the verified build, never from a node.
+ */
+struct  Novakms__V1__StrictLine
+{
+  ProtobufCMessage base;
+  /*
+   * The hash of the build's pinned generation, 32 bytes; empty if it pins none.
+   */
+  ProtobufCBinaryData pin;
+  /*
+   * The build's "reviewed" and "detached" lines.
+   */
+  uint32_t reviewed_entry;
+  size_t n_detached;
+  ProtobufCBinaryData *detached;
+  /*
+   * The first entry on the line whose secret the node lacks, or 0. Unless a member or shares can supply
+   * it, the entry is wrong. It prevents a rotation even after custodians have voided it.
+   */
+  uint32_t blocking_entry;
+  /*
+   * Not 0: custodians have declared newest_generation final on this node, up to this entry.
+   */
+  uint32_t last_voided_entry;
+  /*
+   * A generation that an admitted member uses and this build refuses, or 0.
+   */
+  uint32_t refused_generation;
+};
+#define NOVAKMS__V1__STRICT_LINE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__strict_line__descriptor) \
+    , {0,NULL}, 0, 0,NULL, 0, 0, 0 }
 
 
 struct  Novakms__V1__PrepareRotationRequest
@@ -358,6 +399,25 @@ Novakms__V1__GetRotationResponse *
 void   novakms__v1__get_rotation_response__free_unpacked
                      (Novakms__V1__GetRotationResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__StrictLine methods */
+void   novakms__v1__strict_line__init
+                     (Novakms__V1__StrictLine         *message);
+size_t novakms__v1__strict_line__get_packed_size
+                     (const Novakms__V1__StrictLine   *message);
+size_t novakms__v1__strict_line__pack
+                     (const Novakms__V1__StrictLine   *message,
+                      uint8_t             *out);
+size_t novakms__v1__strict_line__pack_to_buffer
+                     (const Novakms__V1__StrictLine   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__StrictLine *
+       novakms__v1__strict_line__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__strict_line__free_unpacked
+                     (Novakms__V1__StrictLine *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__PrepareRotationRequest methods */
 void   novakms__v1__prepare_rotation_request__init
                      (Novakms__V1__PrepareRotationRequest         *message);
@@ -454,6 +514,9 @@ typedef void (*Novakms__V1__GetRotationRequest_Closure)
 typedef void (*Novakms__V1__GetRotationResponse_Closure)
                  (const Novakms__V1__GetRotationResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__StrictLine_Closure)
+                 (const Novakms__V1__StrictLine *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__PrepareRotationRequest_Closure)
                  (const Novakms__V1__PrepareRotationRequest *message,
                   void *closure_data);
@@ -535,6 +598,7 @@ extern const ProtobufCMessageDescriptor novakms__v1__rotation_voter__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__pending_rotation__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_rotation_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_rotation_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__strict_line__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__prepare_rotation_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__abandon_rotation_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__skip_generations_request__descriptor;

@@ -1,3 +1,3 @@
 nova_module(adoption
-  SOURCES adoption.c authority.c cluster.c data.c generation.c
+  SOURCES adoption.c authority.c branch.c cluster.c data.c generation.c
   MODULES crypto base)

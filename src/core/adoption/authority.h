@@ -23,6 +23,7 @@ struct adoption_standing {
     /* The chain has halted, and its last block shows no child. That only keeps admitted members admitted. */
     bool is_last_in_halt;
     bool is_rotating; /* A successor is prepared, and not abandoned. */
+    bool is_strict;   /* The build is. Only messages depend on it. */
 };
 
 /* Returns true if whoever knows the secret with that hash may speak for the cluster. */

@@ -8,21 +8,8 @@ enum adoption_verdict adoption_judge_generation(const struct adoption_generation
     if (offer->place == ADOPTION_PLACE_ROOT) {
         return offer->is_confirmed ? ADOPTION_USE : ADOPTION_HOLD;
     }
-    /* On the attacker's branch, a node would pass the cluster's real generations on. */
-    if (offer->is_from_other_branch) {
-        return ADOPTION_REFUSE;
-    }
-    /* Custodians' tools pass on whatever they have fetched, so shares alone are no decision. */
-    const bool is_decided = source == ADOPTION_FROM_CUSTODIANS &&
-                            (!offer->requires_approval || offer->is_newest_confirmed);
-    /* A node that was deceived would bring an attacker's records and voters along to the other branch. */
-    const bool may_leave = !offer->requires_approval || offer->is_newest_recovered;
-    if (offer->place == ADOPTION_PLACE_BRANCH && !(is_decided && may_leave)) {
-        return ADOPTION_REFUSE;
-    }
-    /* On a node that was deceived, the older generation is the cluster's newest, and the attacker could fetch it. */
-    const bool may_detach = !offer->requires_approval || offer->is_vouched || is_decided;
-    if (offer->place == ADOPTION_PLACE_OLDER && !may_detach) {
+    /* On an attacker's branch, a node would pass the cluster's real generations on. */
+    if (offer->is_from_other_branch || !offer->is_allowed) {
         return ADOPTION_REFUSE;
     }
     if (offer->lacks_pin && offer->place != ADOPTION_PLACE_OLDER) {

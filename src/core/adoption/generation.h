@@ -29,10 +29,8 @@ struct adoption_generation {
     bool is_ready;     /* One crash cannot lose it. */
     bool lacks_pin;    /* The build pins a generation that is not on the offered branch. */
     bool is_from_other_branch; /* The member that offers it uses another branch. */
-    bool requires_approval;    /* The build does. */
-    bool is_vouched;           /* An admitted member uses it. */
-    bool is_newest_recovered;  /* Custodians have supplied this node's newest generation. */
-    bool is_newest_confirmed;  /* Custodians have declared that generation genuine. */
+    bool
+        is_allowed; /* By the build's rule: rotation/line.h, or adoption/branch.h. A root needs none. */
 };
 
 enum adoption_verdict {

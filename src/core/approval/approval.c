@@ -67,9 +67,9 @@ bool approval_may_decide(const struct adoption_standing *standing, const struct 
         status_set(why, STATUS_UNAVAILABLE,
                    "this node cannot tell that generation %" PRIu32
                    " is the newest: KMSGenerations "
-                   "has a later entry, or cannot be read. A skip is not enough; `novakmsctl rotate "
+                   "has a later entry, or cannot be read. %s`novakmsctl rotate "
                    "--status` names the next step",
-                   standing->generation);
+                   standing->generation, standing->is_strict ? "" : "A skip is not enough; ");
     }
     return standing->is_current;
 }

@@ -91,7 +91,7 @@ const struct rotation_held *rotation_pending(const struct rotation *r) {
 
 /* Follows the parents' hashes on chain. Any other entry cannot unwrap down to the root. An invalid entry
  * may repeat a hash, so every earlier entry with the parent's hash counts. */
-static bool descends_from_root(const struct rotation *r, uint32_t number) {
+bool rotation_reaches_root(const struct rotation *r, uint32_t number) {
     bool is_reached[GENERATION_MAX] = { false };
     is_reached[number - 1] = true;
     for (size_t i = number; i > 0; i--) {
@@ -110,20 +110,17 @@ static bool descends_from_root(const struct rotation *r, uint32_t number) {
 }
 
 bool rotation_is_missing(const struct rotation *r, uint32_t number) {
-    if (number <= rotation_newest(r) || number > r->chain.count || r->own.is_skipped[number]) {
+    if (number <= rotation_newest(r) || number > r->chain.count) {
         return false;
     }
     const struct generation_entry *entry = &r->chain.at[number - 1];
     const struct rotation_held *held = rotation_report_holds(&r->own, entry->hash);
     return (held == NULL || !generation_entry_equal(&held->entry, entry)) &&
-           descends_from_root(r, number);
+           r->rules->awaits(r, number);
 }
 
 bool rotation_is_skipped(const struct rotation *r, uint32_t number) {
-    /* A recovery from the newest shares does not bring back the owner's skips. */
-    return rotation_hash(r, number) == NULL &&
-           (r->own.is_skipped[number] || (number < rotation_newest(r) && number <= r->chain.count &&
-                                          descends_from_root(r, number)));
+    return rotation_hash(r, number) == NULL && r->rules->is_skipped(r, number);
 }
 
 bool rotation_lacks_any(const struct rotation *r) {

@@ -7,6 +7,7 @@ void rotation_init(struct rotation *r, const struct rotation_vault *vault,
                    const uint8_t root[static GENERATION_HASH_BYTES]) {
     memset(r, 0, sizeof(*r));
     r->vault = *vault;
+    r->rules = rotation_branch_rules;
     memcpy(r->own.root, root, sizeof(r->own.root));
     rotation_pin(r, root);
 }
@@ -52,12 +53,9 @@ static bool may_keep(const struct rotation *r, const struct rotation_held *held)
            (held->is_provisional || rotation_is_viable(r, held));
 }
 
-/* A member has vouched because it shared the branch of the node's newest generation. It may not share that of the
- * next, which can be an attacker's, so it must vouch again. */
 static void use(struct rotation *r, struct rotation_held *held) {
-    const bool is_newest = held->entry.number > rotation_newest(r);
-    for (size_t i = 0; is_newest && i < r->own.held_count; i++) {
-        r->own.held[i].is_vouched = false;
+    if (held->entry.number > rotation_newest(r) && !rotation_is_strict(r)) {
+        r->rules->note_newest(r);
     }
     held->is_used = true;
 }
@@ -77,7 +75,8 @@ void rotation_settle(struct rotation *r) {
         }
     }
     if (!r->own.is_complete && r->has_chain && rotation_first_missing(r) == 0) {
-        r->own.is_complete = !has_provisional(r) && rotation_has_pin(r);
+        r->own.is_complete =
+            !has_provisional(r) && rotation_has_pin(r) && rotation_strict_may_complete(r, NULL);
     }
 }
 
@@ -126,6 +125,7 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
     r->has_chain = true;
     r->chain.count = confirmed->count;
     memmove(r->chain.at, confirmed->at, confirmed->count * sizeof(confirmed->at[0]));
+    rotation_strict_trace(r);
     for (size_t i = r->own.held_count; i > 0; i--) {
         struct rotation_held *held = &r->own.held[i - 1];
         if (held->is_provisional) {
@@ -138,6 +138,7 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
 
 void rotation_note_adopted(struct rotation *r) {
     r->own.is_complete = false;
+    r->strict.census = (struct rotation_census){ .may_lack = true };
     rotation_settle(r);
 }
 
@@ -158,15 +159,13 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
         !generation_hash_equal(member->root, r->own.root) || !rotation_shares_branch(r, member)) {
         return;
     }
-    bool has_all = rotation_has_pin(r);
+    bool has_all = rotation_has_pin(r) && rotation_strict_may_complete(r, member);
     for (size_t i = 0; i < member->held_count; i++) {
         const struct rotation_held *theirs = &member->held[i];
         struct rotation_held *ours = rotation_find(r, theirs->entry.hash);
         if (ours != NULL && generation_entry_equal(&ours->entry, &theirs->entry)) {
             ours->is_provisional = false;
             ours->source = ours->source == ADOPTION_FROM_CUSTODIANS ? ours->source : member->source;
-            ours->is_vouched =
-                ours->is_vouched || rotation_report_vouches(member, ours->entry.hash);
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }
@@ -179,8 +178,8 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
         has_all = has_all &&
                   (!is_required(r, theirs) || rotation_judge(r, theirs, member) == ADOPTION_REFUSE);
     }
-    for (size_t number = 1; number <= GENERATION_MAX; number++) {
-        r->own.is_skipped[number] = r->own.is_skipped[number] || member->is_skipped[number];
+    if (!rotation_is_strict(r)) {
+        r->rules->hear(r, member);
     }
     r->own.is_complete = r->own.is_complete || (member->is_complete && r->has_chain && has_all);
     rotation_settle(r);
@@ -244,19 +243,17 @@ void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERA
 
 /* ---- The owner's requests ---- */
 
+RC rotation_check_entries(const struct rotation *r, struct status *why) {
+    return r->rules->check_entries(r, why);
+}
+
 static RC check_next(const struct rotation *r, uint32_t number, struct status *why) {
-    const uint32_t missing = rotation_first_missing(r);
     const uint32_t newest = rotation_newest(r);
     /* A provisional generation may be about to become the parent. */
     if (!r->own.is_complete || has_provisional(r)) {
         return FAIL(why, UNAVAILABLE, "this node does not have all generations yet");
     }
-    if (missing != 0) {
-        return FAIL(
-            why, INVALID,
-            "this node lacks the secret of entry %u on chain; submit its shares, or skip it",
-            missing);
-    }
+    TRY(rotation_check_entries(r, why));
     if (newest != 0 && !rotation_is_on_chain(
                            r, &rotation_report_holds(&r->own, rotation_hash(r, newest))->entry)) {
         return FAIL(why, INVALID, "generation %u is in use but no longer on chain; append it again",
@@ -315,17 +312,6 @@ RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HAS
     return OK;
 }
 
-RC rotation_skip(struct rotation *r, uint32_t number,
-                 const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why) {
-    if (number < 1 || number > GENERATION_MAX || number > r->chain.count ||
-        !generation_hash_equal(r->chain.at[number - 1].hash, hash)) {
-        return FAIL(why, NOT_FOUND, "the confirmed chain has no entry %u with that hash", number);
-    }
-    r->own.is_skipped[number] = true;
-    rotation_settle(r);
-    return OK;
-}
-
 /* ---- The custodians' declaration ---- */
 
 /* Returns true if the chain's entry with this number descends from the node's newest generation. */
@@ -349,15 +335,12 @@ static bool has_heard_successor(const struct rotation *r) {
     return false;
 }
 
-/* Custodians name the generation that stays, not the entries that are void. Their word is therefore of no use on a
+/* Custodians name the generation that stays, not only the entries that are void. Their word is therefore of no use on a
  * node that an attacker keeps on a retired generation, or has led onto another branch. */
 RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
-                        struct status *why) {
+                        uint32_t last_voided, struct status *why) {
     const uint32_t newest = rotation_newest(r);
-    if (r->chain.count < GENERATION_MAX) {
-        return FAIL(why, INVALID,
-                    "KMSGenerations is not full; skip a wrong entry, and complete a rotation");
-    }
+    TRY(r->rules->check_final(r, hash, last_voided, why));
     if (!generation_hash_equal(hash, rotation_report_newest(&r->own))) {
         return FAIL(why, INVALID,
                     "this node's newest generation, %u, has another hash; check your record, and "
@@ -374,13 +357,11 @@ RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENE
 }
 
 RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
-                          struct status *why) {
-    TRY(rotation_check_final(r, hash, why));
+                          uint32_t last_voided, struct status *why) {
+    TRY(rotation_check_final(r, hash, last_voided, why));
     memcpy(r->final, hash, sizeof(r->final));
     r->heard_newest = rotation_newest(r);
-    for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
-        r->own.is_skipped[number] = r->own.is_skipped[number] || rotation_is_missing(r, number);
-    }
+    r->rules->note_final(r, last_voided);
     rotation_settle(r);
     return OK;
 }

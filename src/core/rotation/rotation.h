@@ -20,7 +20,11 @@
  *  - No rotation can follow a wrong entry in a full contract. A threshold of custodians may then declare the
  *    node's newest generation *final*, which voids all later entries. Members do not pass that on.
  *
- * The caller serializes all calls. The state uses no heap and contains no secret. It has about 28 KiB,
+ * A *strict* node accepts and misses only the entries of its line (line.h), and skips none. Custodians can declare
+ * a generation final after any wrong entry. If the chain has an entry that the node does not hold, the node becomes
+ * complete only through a complete member, a census, shares or that declaration.
+ *
+ * The caller serializes all calls. The state uses no heap and contains no secret. It has about 30 KiB,
  * and a report 15 KiB, so keep both off the stack. */
 #pragma once
 
@@ -28,6 +32,7 @@
 #include "adoption/authority.h"
 #include "base/status.h"
 #include "crypto/generation.h"
+#include "rotation/line.h"
 
 /* The most generations that can be prepared but not on chain, including abandoned ones. */
 #define ROTATION_PREPARED_COUNT_MAX 8u
@@ -55,7 +60,7 @@ struct rotation_held {
     bool is_provisional;
     /* The rest is only in the node's own table. */
     enum adoption_source source;
-    bool is_vouched; /* As in struct adoption_generation. */
+    bool is_vouched; /* As in struct adoption_branch. */
 };
 
 /* What a node tells the other members. It contains no secret. */
@@ -68,9 +73,32 @@ struct rotation_report {
     struct rotation_held held[ROTATION_HELD_COUNT_MAX]; /* Ascending by number, then by hash. */
 };
 
+/* Compares the generations that the listed members use with those of a strict node. */
+struct rotation_census {
+    bool
+        may_lack; /* A member has not reported, or uses a generation that the node does not hold. */
+    uint32_t refused; /* A generation off the line that an admitted member uses, or 0. */
+};
+
+/* The state that only a strict node reads. */
+struct rotation_strict {
+    struct rotation_review review;
+    struct rotation_line line;
+    struct rotation_census census;
+    bool has_shares;                              /* rotation_take_shares has succeeded. */
+    uint32_t last_voided;                         /* Read it with rotation_last_voided. */
+    uint8_t voided_digest[GENERATION_HASH_BYTES]; /* Of the entries up to last_voided. */
+};
+
+struct rotation_rules; /* Opaque. */
+/* The rules unless rotation_set_strict is called. NULL in a strict production build, which must call it. */
+extern const struct rotation_rules *const rotation_branch_rules;
+
 /* Others may read the fields, but only this module writes them. */
 struct rotation {
     struct rotation_vault vault;
+    const struct rotation_rules *rules;
+    struct rotation_strict strict;
     struct rotation_report own;
     uint8_t pin[GENERATION_HASH_BYTES]; /* The root, unless rotation_pin was called. */
     bool has_chain;
@@ -94,6 +122,8 @@ void rotation_init(struct rotation *r, const struct rotation_vault *vault,
                    const uint8_t root[static GENERATION_HASH_BYTES]);
 /* Accepts only the generation with that hash and its descendants as the newest. Call it before any event. */
 void rotation_pin(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES]);
+/* Applies "strict on", which implies approval. Copies the review. Call it after rotation_pin, before any event. */
+void rotation_set_strict(struct rotation *r, const struct rotation_review *review);
 /* Drops all secrets from the vault. */
 void rotation_close(struct rotation *r);
 
@@ -106,6 +136,12 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
 /* Call it when the node begins to use the root. A node that was complete while it waited for the root may
  * have missed a rotation since, so this decides again from the latest read of the chain. */
 void rotation_note_adopted(struct rotation *r);
+
+/* Adds another listed member's latest report, or NULL if it has sent none, to a census that starts as zero. */
+void rotation_count_member(const struct rotation *r, const struct rotation_report *member,
+                           struct rotation_census *census);
+/* Replaces the last census. Call it before rotation_hear gets the same reports. Only a strict node needs it. */
+void rotation_note_census(struct rotation *r, const struct rotation_census *census);
 
 /* Merges a member's report. Ignores a member that is not admitted, and a report about another root or
  * branch. Call it again after each rotation_take. */
@@ -161,6 +197,8 @@ void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERA
 
 /* ---- The owner's requests. The caller has checked the signature. Errors set *why. ---- */
 
+/* INVALID if the entries on chain allow no rotation, for example because one is missing. */
+RC rotation_check_entries(const struct rotation *r, struct status *why);
 /* Prepares generation `number` from fresh random bytes, which the caller wipes. Succeeds without a change
  * if that generation is already pending. INVALID: number is not the contract's next, or an entry is missing
  * or awaits readiness. UNAVAILABLE: the node is not complete. QUOTA: the contract or the vault is full.
@@ -171,23 +209,31 @@ RC rotation_prepare(struct rotation *r, uint32_t number,
 RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                     struct status *why);
 /* Stops waiting for the entry with that number and hash. A node that gets its secret later still uses it.
- * NOT_FOUND: the confirmed chain has no such entry. */
+ * NOT_FOUND: the confirmed chain has no such entry. INVALID: the node is strict. */
 RC rotation_skip(struct rotation *r, uint32_t number,
                  const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why);
 
 /* ---- The custodians' declaration. Errors set *why. ---- */
 
-/* Checks that the generation with that hash can be declared final. INVALID: the contract is not full, the hash is
- * not that of the newest generation in use, or the node knows a later generation to be real. */
+/* Checks that the generation with that hash can be declared final. A strict node needs rotation_line_is_final; any
+ * other needs a full contract, and a last_voided of 0. INVALID otherwise, or if the hash is not that of the newest
+ * generation in use, or the node knows a later generation to be real. */
 RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
-                        struct status *why);
-/* Skips and voids all later entries, for as long as that generation is the newest in use. Call it only when a
- * threshold of custodians has named the hash to this node. Fails like rotation_check_final. */
+                        uint32_t last_voided, struct status *why);
+/* Voids the later entries, for as long as that generation is the newest in use. On a strict node, a child after
+ * last_voided or a change of the entries up to it also ends the declaration. Call it only when a threshold of
+ * custodians has named both values to this node. Fails like rotation_check_final. */
 RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
-                          struct status *why);
+                          uint32_t last_voided, struct status *why);
 
 /* ---- Queries. Results are borrowed until the next change. ---- */
 
+/* Returns true after rotation_set_strict. */
+bool rotation_is_strict(const struct rotation *r);
+/* Returns the first entry on a strict node's line that it does not hold, even if that entry is voided; or 0. */
+uint32_t rotation_blocking_entry(const struct rotation *r);
+/* Returns last_voided of the declaration that is in force on a strict node, or 0. */
+uint32_t rotation_last_voided(const struct rotation *r);
 /* Returns the newest generation in use; 0 is the root. */
 uint32_t rotation_newest(const struct rotation *r);
 /* Returns the hash of a generation in use, or NULL. */
@@ -200,7 +246,8 @@ bool rotation_is_on_chain(const struct rotation *r, const struct generation_entr
 /* Returns true if the entry with that number is missing and not skipped. */
 bool rotation_is_missing(const struct rotation *r, uint32_t number);
 /* Returns true if the node serves without that entry: the owner has skipped it, or it is on another branch
- * with a lower number than the newest. The node still accepts its shares. */
+ * with a lower number than the newest. On a strict node, it is voided or listed as detached. The node still
+ * accepts its shares. */
 bool rotation_is_skipped(const struct rotation *r, uint32_t number);
 /* Returns true if an entry is missing or skipped. A node that uses the root accepts shares only then. */
 bool rotation_lacks_any(const struct rotation *r);

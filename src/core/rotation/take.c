@@ -90,8 +90,9 @@ static RC add(struct rotation *r, const struct source *source, const uint8_t *se
             ENSURE(r->own.held_count < ROTATION_HELD_COUNT_MAX, QUOTA);
             ENSURE(r->vault.add(r->vault.ctx, child.secret), QUOTA);
             held.source = source->who;
-            held.is_vouched =
-                source->member != NULL && rotation_report_vouches(source->member, child.hash);
+            if (source->member != NULL && !rotation_is_strict(r)) {
+                r->rules->note_holder(&held, source->member);
+            }
             rotation_insert(r, &held);
             memcpy(added[(*added_count)++], child.hash, GENERATION_HASH_BYTES);
         } else if (source->member == NULL && rotation_is_on_chain(r, &ours->entry)) {
@@ -144,20 +145,12 @@ enum adoption_source rotation_shares_source(const struct rotation_shares *shares
                : ADOPTION_FROM_ANYONE;
 }
 
-static bool is_confirmed(const struct rotation_shares *shares, uint32_t generation) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < shares->custodian_count; i++) {
-        count += shares->confirmed[i] == generation ? 1 : 0;
-    }
-    return count >= shares->threshold;
-}
-
 RC rotation_take_shares(struct rotation *r, const struct rotation_shares *shares,
                         uint8_t secret[static GENERATION_SECRET_BYTES]) {
     const enum adoption_source source = rotation_shares_source(shares);
     const struct generation_list *lineage = shares->lineage;
-    if (is_confirmed(shares, rotation_newest(r))) {
-        r->confirmed_generation = rotation_newest(r);
+    if (!rotation_is_strict(r)) {
+        r->rules->note_shares(r, shares);
     }
     /* Whoever knows an old secret can invent successors, which could fill the table. The text's entries therefore
      * only lead down to those on chain. */
@@ -166,6 +159,7 @@ RC rotation_take_shares(struct rotation *r, const struct rotation_shares *shares
         TRY(generation_unwrap(&lineage->at[i - 1], secret, secret));
         rc = rotation_recover(r, source, &r->chain, secret);
     }
+    r->strict.has_shares = r->strict.has_shares || rc.err == E_OK;
     if (rc.err == E_OK && r->has_chain) {
         /* Use the generations at once. A later read that misses an entry could otherwise drop them. */
         rotation_note_chain(r, &r->chain);

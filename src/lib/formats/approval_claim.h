@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/wallet.h"
 
-#define APPROVAL_CLAIM_TEXT_BYTES 288
+#define APPROVAL_CLAIM_TEXT_BYTES 320
 #define APPROVAL_CLAIM_NONCE_BYTES 32
 /* How far ahead an approval may expire. */
 #define APPROVAL_CLAIM_LIFETIME_S_MAX (UINT64_C(30) * 24 * 3600)
@@ -22,6 +22,7 @@ struct approval_claim {
     uint8_t measurement[32];
     uint64_t until_unix_s;         /* 0: a withdrawal. */
     enum approval_subject subject; /* Of `measurement`. */
+    uint32_t last_voided_entry;    /* Of a final generation on a strict node; otherwise 0. */
 };
 
 /* Returns the static name of the field that holds the subject's hash, in approval.proto and in JSON. */

@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 
 #define RECIPIENT_START "age1"
@@ -34,11 +35,38 @@ static RC read_needed(struct span text, struct custodians *out, struct status *w
     return OK;
 }
 
-static RC read_approval(struct span text, struct custodians *out, struct status *why) {
-    out->requires_approval = text_is(text, "on");
-    if (!out->requires_approval && !text_is(text, "off")) {
-        return FAIL(why, MALFORMED, "must be \"approval on\" or \"approval off\"");
+static RC read_switch(struct span text, const char *name, bool *out, struct status *why) {
+    *out = text_is(text, "on");
+    if (!*out && !text_is(text, "off")) {
+        return FAIL(why, MALFORMED, "must be \"%s on\" or \"%s off\"", name, name);
     }
+    return OK;
+}
+
+static RC read_reviewed(struct span text, struct rotation_review *out, struct status *why) {
+    uint64_t number = 0;
+    if (bytes_parse_decimal(text, GENERATION_MAX, &number).err != E_OK) {
+        return FAIL(why, MALFORMED, "must be \"reviewed N\", with N from 0 to %u", GENERATION_MAX);
+    }
+    out->last_entry = (uint32_t)number;
+    return OK;
+}
+
+static RC read_detached(struct span text, struct rotation_review *out, struct status *why) {
+    uint8_t hash[GENERATION_HASH_BYTES];
+    if (hex_decode(text, hash, sizeof(hash)).err != E_OK) {
+        return FAIL(why, MALFORMED, "must be \"detached 0xHASH\", with 64 hex digits");
+    }
+    for (uint32_t i = 0; i < out->detached_count; i++) {
+        if (generation_hash_equal(out->detached[i], hash)) {
+            return FAIL(why, MALFORMED, "repeats the hash of an earlier line");
+        }
+    }
+    if (out->detached_count == ROTATION_DETACHED_COUNT_MAX) {
+        return FAIL(why, MALFORMED, "exceeds the limit of %u detached generations",
+                    ROTATION_DETACHED_COUNT_MAX);
+    }
+    memcpy(out->detached[out->detached_count++], hash, sizeof(hash));
     return OK;
 }
 
@@ -136,7 +164,16 @@ static RC read_line(struct span line, struct custodians *out, struct status *why
     }
     const struct span word = take_word(&line);
     if (text_is(word, "approval")) {
-        return read_approval(line, out, why);
+        return read_switch(line, "approval", &out->requires_approval, why);
+    }
+    if (text_is(word, "strict")) {
+        return read_switch(line, "strict", &out->is_strict, why);
+    }
+    if (text_is(word, "reviewed")) {
+        return read_reviewed(line, &out->review, why);
+    }
+    if (text_is(word, "detached")) {
+        return read_detached(line, &out->review, why);
     }
     return text_is(word, "needed") ? read_needed(line, out, why)
                                    : read_custodian(word, line, out, why);
@@ -168,6 +205,29 @@ static RC check_approval(struct span line, struct custodians *listed, struct sta
     return OK;
 }
 
+static RC check_strict(struct span line, struct custodians *listed, struct status *why) {
+    const struct span word = take_word(&line);
+    if (text_is(word, "strict") && listed->is_strict && !listed->requires_approval) {
+        return FAIL(why, MALFORMED, "needs the line \"approval on\"");
+    }
+    if ((text_is(word, "reviewed") || text_is(word, "detached")) && !listed->is_strict) {
+        return FAIL(why, MALFORMED, "needs the line \"strict on\"");
+    }
+    return OK;
+}
+
+static RC check_once(struct span text, const char *name, struct status *why) {
+    struct span line = SPAN_EMPTY;
+    uint32_t count = 0;
+    for (uint32_t number = 1; text_next_line(&text, &line); number++) {
+        count += text_is(take_word(&line), name) ? 1 : 0;
+        if (count > 1) {
+            return FAIL(why, MALFORMED, "line %u repeats the \"%s\" line", number, name);
+        }
+    }
+    return OK;
+}
+
 static RC each_line(struct span text, struct custodians *out, struct status *why,
                     struct rc (*line_cb)(struct span, struct custodians *, struct status *)) {
     struct span line = SPAN_EMPTY;
@@ -185,6 +245,9 @@ static RC read_lines(struct span text, struct custodians *out, struct status *wh
     TRY(each_line(text, out, why, read_line));
     TRY(each_line(text, out, why, check_comment));
     TRY(each_line(text, out, why, check_approval));
+    TRY(check_once(text, "strict", why));
+    TRY(check_once(text, "reviewed", why));
+    TRY(each_line(text, out, why, check_strict));
     if (out->requires_approval && out->count == 0) {
         return FAIL(why, MALFORMED, "\"approval on\" needs custodians, but none is listed");
     }

@@ -6,6 +6,7 @@
 #include "base/status.h"
 #include "crypto/age.h"
 #include "formats/share_text.h"
+#include "rotation/line.h"
 
 struct custodian {
     struct age_recipient recipient;
@@ -17,15 +18,18 @@ struct custodians {
     uint32_t needed; /* The threshold: 2 to count. */
     uint32_t count;
     struct custodian at[CUSTODIAN_COUNT_MAX];
-    bool requires_approval; /* Of new code. It has no effect on the shares. */
+    /* The rest has no effect on the shares. */
+    bool requires_approval;        /* Of new code. */
+    bool is_strict;                /* Implies requires_approval. */
+    struct rotation_review review; /* Zero unless is_strict. */
 };
 
 /* The content of src/node/keys/custodians.txt at build time. */
 extern const struct span custodians_build_text;
 
 /* Parses the format of src/node/keys/custodians.txt: "needed N", a line "age1... NAME" for each custodian,
- * and optionally "approval on" or "approval off". A text without threshold and custodians is an empty list. A
- * comment may repeat a listed recipient, but must not contain another.
+ * and optionally "approval on|off", "strict on|off", "reviewed N" and lines "detached 0xHASH". A text without
+ * threshold and custodians is an empty list. A comment may repeat a listed recipient, but must not contain another.
  * MALFORMED, with an empty list and a message that names the line. */
 RC custodians_read(struct span text, struct custodians *out, struct status *why);
 /* Returns the custodian's number, from 1, or 0 if the recipient is not on the list. */

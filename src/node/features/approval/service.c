@@ -55,8 +55,8 @@ static bool offer_final(const struct run *run, bool has_threshold, struct status
         status_set(why, STATUS_UNAVAILABLE, "this node does not hold the master secret");
         return false;
     }
-    const struct rc rc =
-        has_threshold ? rotation_declare_final(r, hash, why) : rotation_check_final(r, hash, why);
+    const struct rc rc = has_threshold ? rotation_declare_final(r, hash, 0, why)
+                                       : rotation_check_final(r, hash, 0, why);
     keys_rotation_unlock(keys, r);
     return rc.err == E_OK;
 }

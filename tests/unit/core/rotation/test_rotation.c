@@ -373,20 +373,20 @@ static void test_a_final_generation_voids_later_entries(void **state) {
     rotate(&a, 1);
     append_child(2, 0);
     rotation_note_chain(&a.r, &chain);
-    assert_int_equal(rotation_declare_final(&a.r, hashes[1], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[1], 0, &why).err, E_INVALID);
     fill_with_children_of(1);
-    assert_int_equal(rotation_declare_final(&a.r, hashes[0], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[0], 0, &why).err, E_INVALID);
     assert_false(has_authority(&a, 99));
-    assert_ok(rotation_declare_final(&a.r, hashes[1], &why));
+    assert_ok(rotation_declare_final(&a.r, hashes[1], 0, &why));
     assert_true(has_authority(&a, 99));
     assert_false(has_authority(&a, 100));
     assert_int_equal(rotation_first_missing(&a.r), 0);
 
     /* It is of no use to a node on a retired generation, and a member's word does not replace it. */
-    assert_int_equal(rotation_declare_final(&b.r, hashes[1], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&b.r, hashes[1], 0, &why).err, E_INVALID);
     rotation_report(&a.r, &report);
     rotation_hear(&b.r, &report);
-    assert_int_equal(rotation_declare_final(&b.r, hashes[0], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&b.r, hashes[0], 0, &why).err, E_INVALID);
     ask(&b, &a);
     assert_false(has_authority(&b, 99));
 
@@ -408,7 +408,7 @@ static void test_another_branch_is_no_successor(void **state) {
     rotation_hear(&a.r, &report);
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
     rotation_note_chain(&a.r, &chain);
-    assert_ok(rotation_declare_final(&a.r, hashes[1], &why));
+    assert_ok(rotation_declare_final(&a.r, hashes[1], 0, &why));
     assert_true(has_authority(&a, 99));
 }
 
@@ -423,12 +423,12 @@ static void test_another_branch_hides_no_successor(void **state) {
     rotation_hear(&a.r, &report);
     assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[1]));
     rotation_note_chain(&a.r, &chain);
-    assert_ok(rotation_check_final(&a.r, hashes[1], &why));
+    assert_ok(rotation_check_final(&a.r, hashes[1], 0, &why));
     rotation_report(&a.r, &report);
     report.held[report.held_count++] =
         (struct rotation_held){ .entry = chain.at[1], .is_used = true };
     rotation_hear(&a.r, &report);
-    assert_err_equal(rotation_declare_final(&a.r, hashes[1], &why), E_INVALID);
+    assert_err_equal(rotation_declare_final(&a.r, hashes[1], 0, &why), E_INVALID);
 }
 
 static void test_a_generation_with_a_real_successor_is_not_final(void **state) {
@@ -437,8 +437,8 @@ static void test_a_generation_with_a_real_successor_is_not_final(void **state) {
     append(&a, 1);
     rotation_pin(&b.r, hashes[1]);
     fill_with_children_of(0);
-    assert_int_equal(rotation_declare_final(&a.r, hashes[0], &why).err, E_INVALID);
-    assert_int_equal(rotation_declare_final(&b.r, hashes[0], &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&a.r, hashes[0], 0, &why).err, E_INVALID);
+    assert_int_equal(rotation_declare_final(&b.r, hashes[0], 0, &why).err, E_INVALID);
 }
 
 static void test_an_entry_that_a_member_had_ready_is_no_mistake(void **state) {
