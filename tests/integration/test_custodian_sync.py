@@ -191,10 +191,19 @@ def test_only_a_node_with_the_folders_secrets_confirms_an_approval(world: World,
         # The witness matches the only share of this folder, which the approved code has supplied.
         settings, = user.home.rglob(".sync-*")
         saved = settings.read_text()
-        for remembered, reason in ("11" * 32, "your last sync"), (None, "has no share from code"):
+        for remembered, reason in (("11" * 32, "your last sync"),
+                                   (None, "that your anchor keeps; retry with your second copy")):
             settings.write_text(json.dumps({**json.loads(saved), "generation_hash": remembered}))
             for done in user.run(*SYNC, "--out", "empty", code=1), user.fetch(out="empty"):
                 assert reason in done.stderr and user.anchor()[code] is not None
+
+        # One sync has reached a false line, which the witness uses. The real share still counts.
+        entry = report.held[0].entry
+        real, entry.hash = entry.hash, b"\x11" * 32
+        settings.write_text(json.dumps({**json.loads(saved), "generation_hash": entry.hash.hex()}))
+        assert re.search("retry: .*share-3-generation-1", user.fetch().stderr)
+        assert user.anchor()[code] is not None
+        entry.hash = real
         settings.write_text(saved)
         user.fetch()
         assert user.anchor()[code] is None

@@ -61,7 +61,7 @@ def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
     assert "you have no anchor" not in people.ctl(f"{take} --measurement {people.measurement()} 2>&1")
     for servers in "", f" --server {urls[2]},{urls[0]}":
         done = people.attempt(RESTORE + " --yes" + OWNER + servers)
-        assert done.returncode == 1 and FORKED in done.stderr and "--server" in done.stderr, done
+        assert done.returncode == 1 and FORKED in done.stderr and "--signer" in done.stderr, done
     people.ctl(RESTORE + " --request c.request")  # It restores nothing.
     assert (people.home("operator") / "c.request").exists()
 
@@ -77,7 +77,7 @@ def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
     with held_address() as silent:
         said = as_owner(people, "secret set LONE 1", f"{url},{silent}", expected_status=1)
         assert "First reach" in people.ctl(f"rotate --status --server {url},{silent}")
-    assert "lack generation 2" in said and "--server" in said
+    assert "a fork cannot be ruled out" in said and "--signer" in said
     assert "LONE" not in as_owner(people, "secret list", url)
 
 
@@ -99,10 +99,24 @@ def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> Non
     with (relay(lambda: None if signed.exists() else urls[2]) as other,
           relay(lambda: urls[0] if signed.exists() else None) as one):
         said = people.develop(f"novakmsctl secret set QUIET 1 --app-id 2 --server {other},{one}"
-                              " --sign-with 'sh wallet' 2>&1")
+                              " --sign-with 'sh wallet' 2>&1 || true")
     assert "a fork cannot be ruled out" in said
-    assert "QUIET" in as_owner(people, "secret list", urls[0])
-    assert "QUIET" not in as_owner(people, "secret list", urls[2])
+    for url in urls[0], urls[2]:
+        assert "QUIET" not in as_owner(people, "secret list", url)
+
+
+def assert_a_signer_names_the_line(people: People, urls: list[str], signers: dict[str, str]) -> None:
+    """Nodes 1 and 2 can prove generation 1 too, which they hold detached. All can prove generation 0."""
+    for generation, own, other in ("1", urls[2], urls[0]), ("2", urls[0], urls[2]):
+        name, line = "LINE" + generation, f" --signer {generation}={signers[generation]}"
+        as_owner(people, f"secret set {name} 1" + line, other, 4)
+        assert FORKED not in as_owner(people, f"secret set {name} 1" + line, ",".join(urls))
+        assert name in as_owner(people, "secret list", own)
+        assert name not in as_owner(people, "secret list", other)
+    for wrong in "0=" + signers["0"], "2=" + signers["1"]:
+        assert "nothing was sent" in as_owner(people, "secret set NO 1 --signer " + wrong, urls[0], 4)
+    for malformed in signers["2"], "2=0x" + "0" * 40:
+        as_owner(people, "secret set NO 1 --signer " + malformed, urls[0], 2)
 
 
 def assert_changes_warn(people: People, urls: list[str]) -> None:
@@ -161,6 +175,8 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         assert_restore_needs_a_branch(people, urls)
         assert_backup_keeps_other_branch(people, urls, hashes)
         assert_changes_warn(people, urls)
+        signers = status(nodes[0])["node"]["statement_signers"]
+        assert_a_signer_names_the_line(people, urls, signers)
 
         # The commands that doctor prints run as they are.
         save = fork["commands"][0]["command"]
@@ -169,10 +185,12 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         old = net.node("3")
         recover = f"recover --gone {net.instance_id(old)}" + code
         net.kill(old)
-        # A node that is down does not prevent a restore, but it may be on the other branch.
+        # A node that is down may be on the real line, so a restore must name that.
         people.nodes = [node for node in people.nodes if node["name"] != old["name"]]
         done = people.attempt(RESTORE + OWNER)
-        assert "a fork cannot be ruled out" in done.stderr and "--yes" in done.stderr, done
+        assert "a fork cannot be ruled out" in done.stderr and "nothing was sent" in done.stderr, done
+        done = people.attempt(RESTORE + OWNER + " --signer 2=" + signers["2"])
+        assert "fork" not in done.stderr and "--yes" in done.stderr, done
         disable = "novakmsctl key disable k --version 1 --app-id 2" + OWNER + " 2>&1"
         assert "a fork cannot be ruled out" in people.develop(disable)
         people.nodes.append(old)

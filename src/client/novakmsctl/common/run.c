@@ -57,7 +57,12 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
         return ctl_report(&failed);
     }
     ctl_tell_warning(error);
-    enum ctl_exit exit = call(o, client);
+    const bool names_line =
+        o->signer != NULL && (o->command->warns_of_fork || o->command->refuses_fork);
+    enum ctl_exit exit = names_line ? ctl_keep_to_line(o, client) : CTL_DONE;
+    if (exit == CTL_DONE) {
+        exit = call(o, client);
+    }
     if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));

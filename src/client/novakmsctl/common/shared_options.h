@@ -17,6 +17,9 @@
 #define CTL_OWNER_FILE_USE \
     { .name = "app", .help = "Use only nodes that prove this application file's signer. " \
                              "Default: a nearby novakms.app of format 2." }
+#define CTL_LINE_USE \
+    { .name = "signer", .operand = "N=0x...", \
+      .help = "Use only nodes whose newest generation is N, and which prove this signer of it." }
 #define CTL_CUSTODIAN_USES \
     { .name = "identity", .help = "The file with the custodian's age identity." }, \
     { .name = "recipient" }

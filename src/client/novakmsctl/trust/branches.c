@@ -6,55 +6,20 @@
 
 #include "base/text.h"
 #include "libnovakms/call/raw.h"
+#include "libnovakms/connection/pin.h"
 #include "net/dial.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/trust/rotate_state.h"
+#include "novakmsctl/trust/lines.h"
 
 #define WAIT_DEFAULT_MS 2000u
-#define SEE_RUNBOOK "see `novakmsctl rotate --status` and docs/operators/runbooks/generations.md."
-#define NAME_A_NODE "Give --server the URL of one node whose generation is real; " SEE_RUNBOOK
+#define NAME_THE_LINE                                                                          \
+    "Add --signer N=0x... with the generation and the signer of the last real rotation, from " \
+    "your own records; see docs/operators/runbooks/generations.md."
 
-struct comparison {
-    bool has_silent; /* Some node did not respond. The other fields describe those that did. */
-    bool is_forked;
-    bool has_serving;
-    bool has_other;     /* One knows of an entry beside its own branch. */
-    uint32_t unmatched; /* A later entry on chain that none holds or has skipped; or 0. */
-};
-
-/* A release without rotation has only generation 0, which is on every branch. */
-static bool has_responded(const struct ctl_node *node) {
-    return ctl_node_rotation(node) != NULL || node->rotation.code == NOVAKMS_UNIMPLEMENTED;
-}
-
-static void add_node(struct comparison *found, const struct ctl_nodes *nodes,
-                     const struct ctl_node *node) {
-    if (!has_responded(node)) {
-        found->has_silent = true;
-        return;
-    }
-    found->has_serving = found->has_serving || ctl_node_status(node)->serving;
-    const Novakms__V1__GetRotationResponse *view = ctl_node_rotation(node);
-    if (view == NULL) {
-        return;
-    }
-    /* A node does not report an entry below its newest generation as missing. */
-    uint32_t used_count = 0;
-    for (size_t i = 0; i < view->n_held; i++) {
-        used_count += view->held[i]->is_used ? 1 : 0;
-    }
-    found->has_other = found->has_other || used_count < view->newest_generation ||
-                       view->n_skipped > 0 || view->detached_generation != 0;
-    for (size_t i = 0; i < view->n_missing; i++) {
-        const struct generation_entry entry = ctl_entry_of(view->missing[i]);
-        if (ctl_rotation_holder(nodes, &entry) == NULL) {
-            found->unmatched = entry.number;
-        }
-    }
-}
-
-/* Fills o->compared. timeout_ms is for each of the two rounds of calls; 0 is the client's default. */
-static void ask(const struct ctl_options *o, const struct novakms *client, uint32_t timeout_ms) {
+/* Fills o->compared. timeout_ms is for each of the two rounds of calls; 0 is the client's default. With a pin,
+ * only nodes that prove it respond. */
+static void ask(const struct ctl_options *o, const struct novakms *client, uint32_t timeout_ms,
+                const struct client_pin *pin) {
     struct ctl_options timed = *o;
     timed.where.timeout_ms = timeout_ms;
     struct ctl_nodes *nodes = o->compared;
@@ -63,6 +28,11 @@ static void ask(const struct ctl_options *o, const struct novakms *client, uint3
     if ((members->has_list ? ctl_nodes_open_among(nodes, &timed, members->latest)
                            : ctl_nodes_open(nodes, &timed)) != CTL_DONE) {
         return;
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (pin != NULL && nodes->at[i].client != NULL) {
+            client_set_pin(nodes->at[i].client, pin);
+        }
     }
     ctl_nodes_ask(&timed, nodes);
     for (size_t i = 0; i < nodes->count; i++) {
@@ -75,42 +45,37 @@ static void ask(const struct ctl_options *o, const struct novakms *client, uint3
 }
 
 /* Asks the nodes, unless this command has already done so. */
-static struct comparison compare(const struct ctl_options *o, const struct novakms *client) {
-    const struct ctl_nodes *nodes = o->compared;
-    if (client_server_count(client) < 2) {
-        return (struct comparison){ .has_serving = true };
+static enum ctl_lines compare(const struct ctl_options *o, const struct novakms *client) {
+    if (o->signer != NULL || client_server_count(client) < 2) {
+        return CTL_LINES_SAME;
     }
-    if (nodes->count == 0) {
-        ask(o, client, o->where.timeout_ms == 0 ? WAIT_DEFAULT_MS : o->where.timeout_ms);
+    if (o->compared->count == 0) {
+        ask(o, client, o->where.timeout_ms == 0 ? WAIT_DEFAULT_MS : o->where.timeout_ms, NULL);
     }
-    struct ctl_rotation state;
-    struct comparison found = { .has_silent = nodes->count == 0,
-                                .is_forked = ctl_rotation_judge(nodes, &state) && state.is_forked };
+    return ctl_lines_judge(o->compared);
+}
+
+/* Returns true if the nodes that served the client may not have been compared. */
+static bool is_inconclusive(const struct ctl_nodes *nodes) {
+    bool has_silent = nodes->count == 0;
     for (size_t i = 0; i < nodes->count; i++) {
-        add_node(&found, nodes, &nodes->at[i]);
+        if (!ctl_line_is_known(&nodes->at[i])) {
+            has_silent = true;
+        } else if (ctl_node_status(&nodes->at[i])->serving) {
+            return false;
+        }
     }
-    return found;
+    return has_silent;
 }
 
-/* Returns true if the chain has a second branch, or may have one, that a silent node could use. */
-static bool may_hide_branch(const struct comparison *found) {
-    return found->has_silent && (found->has_other || found->unmatched != 0);
-}
-
-/* Returns true if the nodes that served the client have not been compared. */
-static bool is_inconclusive(const struct comparison *found) {
-    return found->has_silent && !found->has_serving;
+static const char *finding(enum ctl_lines lines) {
+    return lines == CTL_LINES_FORKED ? "the cluster has forked"
+                                     : "some nodes did not respond, so a fork cannot be ruled out";
 }
 
 bool ctl_may_be_forked(const struct ctl_options *o, const struct novakms *client) {
-    const struct comparison found = compare(o, client);
-    return found.is_forked || may_hide_branch(&found) || is_inconclusive(&found);
-}
-
-static void warn_of_silence(void) {
-    ctl_warn("warning: some nodes did not respond, so a fork cannot be ruled out. In a fork, each "
-             "branch has its own data: choose one with --server. See "
-             "docs/operators/runbooks/generations.md.");
+    return o->signer != NULL || compare(o, client) >= CTL_LINES_UNKNOWN ||
+           (client_server_count(client) > 1 && is_inconclusive(o->compared));
 }
 
 static bool is_registered_at(const struct auth_instance *member, struct span server) {
@@ -156,53 +121,75 @@ static void restrict_to_named(const struct ctl_options *o, struct novakms *clien
                     "that fails too, repair the routing");
 }
 
-static void restrict_to_compared(const struct ctl_nodes *nodes, struct novakms *client) {
-    struct wallet wallets[REGISTRY_MEMBER_COUNT_MAX];
+/* With a pin, keeps only the nodes whose newest generation it names. Returns how many are kept. */
+static size_t restrict_to_compared(const struct ctl_nodes *nodes, const struct client_pin *pin,
+                                   struct novakms *client) {
+    struct wallet wallets[REGISTRY_MEMBER_COUNT_MAX] = { 0 };
     size_t count = 0;
     for (size_t i = 0; i < nodes->count && count < REGISTRY_MEMBER_COUNT_MAX; i++) {
-        if (has_responded(&nodes->at[i])) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        if (pin == NULL ? ctl_line_is_known(&nodes->at[i])
+                        : view != NULL && view->newest_generation == pin->generation) {
             wallets[count++] = ctl_node_wallet(&nodes->at[i]);
         }
     }
     client_restrict(client, wallets, count,
-                    "it did not respond at its own URL to the check for a fork. Repeat the "
-                    "command, or name one node with --server");
+                    "it did not pass the check for a fork at its own URL. Repeat the command");
+    return count;
+}
+
+static RC read_signer(struct span text, struct client_pin *out) {
+    const struct span rest = text_find(text, "=");
+    uint64_t generation = 0;
+    ENSURE(rest.len > 0, MALFORMED);
+    TRY(bytes_parse_decimal((struct span){ text.ptr, text.len - rest.len }, GENERATION_MAX,
+                            &generation));
+    TRY(text_read_wallet((struct span){ rest.ptr + 1, rest.len - 1 }, &out->signer));
+    out->generation = (uint32_t)generation;
+    return wallet_is_zero(&out->signer) ? ERR(MALFORMED) : OK;
+}
+
+enum ctl_exit ctl_keep_to_line(const struct ctl_options *o, struct novakms *client) {
+    struct client_pin pin = { 0 };
+    if (read_signer(text_setting(o->signer), &pin).err != E_OK) {
+        ctl_complain("--signer must be one generation's number and its signer, such as 2=0x...");
+        return CTL_USAGE;
+    }
+    ask(o, client, o->where.timeout_ms, &pin);
+    if (restrict_to_compared(o->compared, &pin, client) == 0) {
+        ctl_complain("no responding node proves --signer for its newest generation, so nothing was "
+                     "sent. Compare your records with `novakmsctl rotate --status`. The proof "
+                     "needs release 0.5.0 or later.");
+        return CTL_PERMISSION;
+    }
+    client_set_pin(client, &pin);
+    return CTL_DONE;
 }
 
 enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, struct novakms *client) {
     restrict_to_named(o, client);
-    if (client_server_count(client) < 2) {
+    if (o->signer != NULL || client_server_count(client) < 2) {
         return CTL_DONE;
     }
-    struct comparison found = compare(o, client);
-    if (is_inconclusive(&found) && o->where.timeout_ms == 0) {
-        ask(o, client, 0);
-        found = compare(o, client);
+    enum ctl_lines lines = compare(o, client);
+    if (is_inconclusive(o->compared) && o->where.timeout_ms == 0) {
+        ask(o, client, 0, NULL);
+        lines = compare(o, client);
     }
-    if (found.is_forked) {
-        ctl_complain("the cluster has forked, and the data could reach the wrong branch: nothing "
-                     "was sent. " NAME_A_NODE);
+    if (lines >= CTL_LINES_UNKNOWN) {
+        ctl_complain(
+            "%s, and the data could reach the wrong line: nothing was sent. " NAME_THE_LINE,
+            finding(lines));
         return CTL_OTHER;
     }
-    if (found.has_silent && found.unmatched != 0) {
-        ctl_complain("some nodes did not respond, and the others lack generation %u, so the data "
-                     "could reach the wrong branch of a fork: nothing was sent. " NAME_A_NODE,
-                     found.unmatched);
-        return CTL_OTHER;
-    }
-    if (may_hide_branch(&found)) {
-        warn_of_silence();
-    }
-    restrict_to_compared(o->compared, client);
+    (void)restrict_to_compared(o->compared, NULL, client);
     return CTL_DONE;
 }
 
 void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *client) {
-    const struct comparison found = compare(o, client);
-    if (found.is_forked) {
-        ctl_warn("warning: the cluster has forked, and this command has reached only one branch. "
-                 "Repeat it with --server for each branch that needs it; " SEE_RUNBOOK);
-    } else if (may_hide_branch(&found)) {
-        warn_of_silence();
+    const enum ctl_lines lines = compare(o, client);
+    if (lines >= CTL_LINES_UNKNOWN) {
+        ctl_warn("warning: %s, and this command has reached only one line. " NAME_THE_LINE,
+                 finding(lines));
     }
 }

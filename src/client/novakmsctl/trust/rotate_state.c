@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-typedef Novakms__V1__GetRotationResponse rotation_view;
 typedef Novakms__V1__HeldGeneration held_generation;
 
 /* ---- One node ---- */
@@ -31,30 +30,6 @@ static const held_generation *find_held(const rotation_view *view,
         }
     }
     return NULL;
-}
-
-const held_generation *ctl_newest_held(const rotation_view *view) {
-    for (size_t i = 0; view != NULL && i < view->n_held; i++) {
-        if (view->held[i]->is_used && view->held[i]->entry->generation == view->newest_generation) {
-            return view->held[i];
-        }
-    }
-    return NULL;
-}
-
-/* Returns true if `held`, of any node, is the newest generation that this node uses, or an ancestor of that. */
-static bool is_in_lineage(const rotation_view *view, const held_generation *held) {
-    const held_generation *newest = ctl_newest_held(view);
-    if (newest == NULL) {
-        return false;
-    }
-    const uint8_t *hash = newest->entry->hash.data;
-    for (size_t i = view->n_held; i > 0 && !generation_hash_equal(hash, held->entry->hash.data);
-         i--) {
-        const Novakms__V1__GenerationEntry *entry = view->held[i - 1]->entry;
-        hash = generation_hash_equal(entry->hash.data, hash) ? entry->parent_hash.data : hash;
-    }
-    return generation_hash_equal(hash, held->entry->hash.data);
 }
 
 static bool is_abandoned(const held_generation *held) {
@@ -103,32 +78,12 @@ static void find_lead(const struct ctl_nodes *nodes, struct ctl_rotation *out) {
     }
 }
 
-/* Returns true if `view` is on the branch of `other`, and not ahead of it. To hold the other's newest generation is
- * not enough, because that may be detached. */
-static bool precedes(const rotation_view *view, const rotation_view *other) {
-    const held_generation *newest = ctl_newest_held(view);
-    return newest == NULL || is_in_lineage(other, newest);
-}
-
-static bool is_forked(const struct ctl_nodes *nodes) {
-    for (size_t i = 0; i < nodes->count; i++) {
-        for (size_t k = 0; k < i; k++) {
-            const rotation_view *a = ctl_node_rotation(&nodes->at[i]);
-            const rotation_view *b = ctl_node_rotation(&nodes->at[k]);
-            if (!precedes(a, b) && !precedes(b, a)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 const held_generation *ctl_rotation_detached(const struct ctl_nodes *nodes, uint32_t number) {
     for (size_t i = 0; i < nodes->count; i++) {
         const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
         for (size_t k = 0; view != NULL && k < view->n_held; k++) {
             const held_generation *held = view->held[k];
-            if (held->entry->generation == number && held->is_used && !is_in_lineage(view, held)) {
+            if (held->entry->generation == number && held->is_used && !ctl_line_has(view, held)) {
                 return held;
             }
         }
@@ -293,7 +248,7 @@ static void judge_pending(const struct ctl_nodes *nodes, struct ctl_rotation *ou
 }
 
 bool ctl_rotation_judge(const struct ctl_nodes *nodes, struct ctl_rotation *out) {
-    *out = (struct ctl_rotation){ .is_forked = is_forked(nodes) };
+    *out = (struct ctl_rotation){ .is_forked = ctl_lines_judge(nodes) == CTL_LINES_FORKED };
     find_lead(nodes, out);
     if (out->view == NULL) {
         return false;

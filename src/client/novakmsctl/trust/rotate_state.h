@@ -5,7 +5,7 @@
 
 #include "crypto/generation.h"
 #include "novakms/v1/rotation.pb-c.h"
-#include "novakmsctl/trust/nodes.h"
+#include "novakmsctl/trust/lines.h"
 
 enum ctl_step {
     CTL_STEP_IDLE,    /* All nodes use the newest generation, and a rotation can start. */
@@ -38,9 +38,6 @@ struct ctl_rotation {
 
 /* Copies an entry from a result of ctl_node_rotation. */
 struct generation_entry ctl_entry_of(const Novakms__V1__GenerationEntry *entry);
-/* Returns the newest generation in use in a result of ctl_node_rotation, borrowed. NULL for generation 0, and for no
- * response. */
-const Novakms__V1__HeldGeneration *ctl_newest_held(const Novakms__V1__GetRotationResponse *view);
 /* Returns the generation with that number if a node uses it beside the branch of its newest, borrowed; or NULL. */
 const Novakms__V1__HeldGeneration *ctl_rotation_detached(const struct ctl_nodes *nodes,
                                                          uint32_t number);

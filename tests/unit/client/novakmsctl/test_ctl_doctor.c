@@ -65,9 +65,15 @@ CHANGE(lossy_one_share, lossy(n); one_share(n))
 CHANGE(no_custodians, n->threshold = 0)
 CHANGE(missing, n->missing_generation = 1)
 CHANGE(behind, n->generation = n->version_id == 1 ? 1 : 0; ctl_note_generations(&survey, no_views))
-CHANGE(branch_of_1, n->lacking = n->version_id == 1 ? ctl_of_version(&survey, 2, 0) : n->lacking)
-CHANGE(branch_of_2, n->lacking = n->version_id == 2 ? ctl_of_version(&survey, 1, 0) : n->lacking)
-CHANGE(branch_of_last, survey.at[3].lacking.has[0] = true)
+static void get_ahead(struct ctl_instance *n, struct ctl_set lacking) {
+    n->lacking = lacking;
+    for (size_t i = 0; i < survey.count; i++) {
+        n->lines[i] = lacking.has[i] ? CTL_LINES_UNEVEN : CTL_LINES_SAME;
+    }
+}
+CHANGE(branch_of_1, get_ahead(n, n->version_id == 1 ? ctl_of_version(&survey, 2, 0) : n->lacking))
+CHANGE(branch_of_2, get_ahead(n, n->version_id == 2 ? ctl_of_version(&survey, 1, 0) : n->lacking))
+CHANGE(branch_of_last, survey.at[3].lines[0] = CTL_LINES_FORKED; survey.at[3].lacking.has[0] = true)
 CHANGE(root_of_1, n->secret_hash[0] = n->version_id == 1 ? 'x' : '\0')
 CHANGE(no_contract, survey.has_contract = false)
 CHANGE(wrong_file, survey.wrong_entry = "kms_generations")

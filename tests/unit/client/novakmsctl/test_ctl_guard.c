@@ -92,16 +92,18 @@ struct generations {
     Novakms__V1__HeldGeneration *list[3];
     Novakms__V1__HeldGeneration held[3];
     Novakms__V1__GenerationEntry entries[3];
-    uint8_t hashes[3][2];
+    uint8_t hashes[3][2][GENERATION_HASH_BYTES];
 };
 
 /* Each pair of letters is the hash of a parent, and of a generation in use. */
 static void hold(struct generations *g, const char *pairs) {
     *g = (struct generations){ .view = { .held = g->list, .n_held = (strlen(pairs) + 1) / 3 } };
     for (size_t i = 0; i < g->view.n_held; i++) {
-        memcpy(g->hashes[i], pairs + 3 * i, 2);
-        g->entries[i].parent_hash = (ProtobufCBinaryData){ 1, &g->hashes[i][0] };
-        g->entries[i].hash = (ProtobufCBinaryData){ 1, &g->hashes[i][1] };
+        g->hashes[i][0][0] = (uint8_t)pairs[3 * i];
+        g->hashes[i][1][0] = (uint8_t)pairs[3 * i + 1];
+        g->entries[i].generation = g->view.newest_generation = (uint32_t)(pairs[3 * i + 1] - 'a');
+        g->entries[i].parent_hash = (ProtobufCBinaryData){ GENERATION_HASH_BYTES, g->hashes[i][0] };
+        g->entries[i].hash = (ProtobufCBinaryData){ GENERATION_HASH_BYTES, g->hashes[i][1] };
         g->held[i] = (Novakms__V1__HeldGeneration){ .entry = &g->entries[i], .is_used = true };
         g->list[i] = &g->held[i];
     }

@@ -162,6 +162,18 @@ static void test_a_fork_differs_from_a_node_that_lags(void **state) {
     assert_null(ctl_rotation_detached(&nodes, 1));
 }
 
+static void test_a_silent_node_matters_only_beside_another_entry(void **state) {
+    (void)state;
+    use(0, 1);
+    at[1].rotation = (struct ctl_answer){ .code = NOVAKMS_UNAVAILABLE };
+    assert_int_equal(ctl_lines_judge(&nodes), CTL_LINES_UNEVEN);
+    fakes[0].view.n_held = 0;
+    use(0, 2);
+    assert_int_equal(ctl_lines_judge(&nodes), CTL_LINES_UNKNOWN);
+    at[1].rotation.code = NOVAKMS_UNIMPLEMENTED;
+    assert_int_equal(ctl_lines_judge(&nodes), CTL_LINES_SAME);
+}
+
 /* Returns what `rotate --status` prints for the step. The next call overwrites it. */
 static const char *step_text(void) {
     static char text[4096];
@@ -248,6 +260,7 @@ int main(void) {
         cmocka_unit_test_setup(test_an_early_append_waits, reset),
         cmocka_unit_test_setup(test_the_switch_waits_for_serving_nodes_only, reset),
         cmocka_unit_test_setup(test_a_fork_differs_from_a_node_that_lags, reset),
+        cmocka_unit_test_setup(test_a_silent_node_matters_only_beside_another_entry, reset),
         cmocka_unit_test_setup(test_a_fork_names_an_entry_that_left_the_chain_but_no_transaction,
                                reset),
         cmocka_unit_test_setup(test_an_entry_is_missing_only_if_no_node_holds_it, reset),

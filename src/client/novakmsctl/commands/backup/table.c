@@ -37,6 +37,7 @@ static const struct ctl_option_use backup_options[] = {
     { .name = "unproven" },
     CTL_SIGNING_USES,
     { .name = "until" },
+    CTL_LINE_USE,
     { 0 },
 };
 
@@ -50,6 +51,7 @@ static const struct ctl_option_use restore_options[] = {
     { .name = "nonce" },
     CTL_SIGNING_USES,
     { .name = "until" },
+    CTL_LINE_USE,
     { 0 },
 };
 
@@ -93,6 +95,7 @@ static const struct ctl_command commands[] = {
             "Restore one or more FILEs after a recovery, or some or all KEYs of one application.",
         .example = "restore kms.backup --app-id 7 --prefix config/ --identity owner.key",
         .options = restore_options,
+        .refuses_fork = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_restore,
         .identity = CTL_IDENTITY_SIGNS,

@@ -36,7 +36,7 @@ static bool stop_gone(struct ctl_item *item, const struct ctl_survey *s) {
 /* Neither a majority nor a higher number shows which branch is real. Returns false if the generations agree. */
 static bool warn_of_branches(struct ctl_item *item, const struct ctl_survey *s,
                              const struct ctl_set *set) {
-    if (!ctl_generations_differ(s, set)) {
+    if (!ctl_may_have_forked(s, set)) {
         return false;
     }
     ctl_item_advise(item, "The nodes hold different generations of the master secret, and those of "
@@ -478,8 +478,8 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
     struct ctl_item *item = ctl_report_add(
         r, is_split ? TOPIC_TWO_CLUSTERS : TOPIC_PARTITION, &others,
         "%sThese nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
-        ctl_generations_differ(s, &others) ? "The cluster may have forked. " : "",
-        s->at[kept_idx].id, is_split ? " Both sides have a majority." : "");
+        ctl_may_have_forked(s, &others) ? "The cluster may have forked. " : "", s->at[kept_idx].id,
+        is_split ? " Both sides have a majority." : "");
     if (warn_of_branches(item, s, &others)) {
         item->page = ctl_topics[TOPIC_GENERATION_MISSING].page;
         ctl_item_advise(item, "Restart no node, and save the data of all. Different generations "
@@ -635,8 +635,9 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
             ctl_report_add(r, TOPIC_EXCLUDED, &excluded,
                            "These instances run, but their version is revoked, or they were "
                            "registered without zero-knowledge verification.");
-        ctl_item_advise(item, "Save any data that they have%s. Do not deprecate a revoked version.",
-                        ctl_generations_differ(s, &excluded) ? "" : ", and stop them on chain");
+        ctl_item_advise(
+            item, "Save any data that they have%s. Do not deprecate a revoked version.",
+            ctl_lines_across(s, &excluded) != CTL_LINES_SAME ? "" : ", and stop them on chain");
         ctl_advise_give_up(item, s, &excluded);
     }
     if (idle.count > 0) {

@@ -148,7 +148,7 @@ static void advise_rotation(struct ctl_item *item, const struct ctl_survey *s,
 const char *ctl_agreed_generation(const struct ctl_survey *s) {
     /* The registry's owner can exclude the real nodes, so their generations count too. */
     const struct ctl_set excluded = ctl_select(s, 0, IS_MEMBER);
-    if (ctl_generations_differ(s, &excluded) ||
+    if (ctl_lines_across(s, &excluded) != CTL_LINES_SAME ||
         ctl_select(s, 0, IS_MEMBER | IS_RUNNING | IS_GONE).count > 0) {
         return NULL;
     }

@@ -172,33 +172,10 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
 
 /* ---- Generations. A higher number does not imply a lower one, which may have been skipped. ---- */
 
-typedef Novakms__V1__GetRotationResponse rotation_view;
-
-static bool is_needed(const Novakms__V1__HeldGeneration *held) {
-    return held->is_used || held->is_on_chain;
-}
-
-static bool holds_all(const rotation_view *keeper, const rotation_view *view) {
-    bool is_held = true;
-    for (size_t i = 0; is_held && i < view->n_held; i++) {
-        is_held = !is_needed(view->held[i]);
-        for (size_t k = 0; !is_held && keeper != NULL && k < keeper->n_held; k++) {
-            is_held =
-                is_needed(keeper->held[k]) && span_equal(span_of(keeper->held[k]->entry->hash),
-                                                         span_of(view->held[i]->entry->hash));
-        }
-    }
-    return is_held;
-}
-
-/* Follows the parents of the newest generation in use. The list is in ascending order. */
 static bool has_side_generation(const rotation_view *view) {
-    struct span parent = SPAN_EMPTY;
-    for (size_t i = view->n_held; i > 0; i--) {
-        const Novakms__V1__HeldGeneration *held = view->held[i - 1];
-        if (parent.len == 0 ? held->is_used != 0 : span_equal(parent, span_of(held->entry->hash))) {
-            parent = span_of(held->entry->parent_hash);
-        } else if (is_needed(held)) {
+    for (size_t i = 0; i < view->n_held; i++) {
+        const Novakms__V1__HeldGeneration *held = view->held[i];
+        if ((held->is_used || held->is_on_chain) && !ctl_line_has(view, held)) {
             return true;
         }
     }
@@ -233,7 +210,10 @@ void ctl_note_generations(struct ctl_survey *s,
         node->has_side_generation =
             views[i] == NULL ? node->generation > 1 : has_side_generation(views[i]);
         for (size_t k = 0; k < s->count; k++) {
-            if (views[i] == NULL ? node->generation > 0 : !holds_all(views[k], views[i])) {
+            const bool is_unknown = views[i] == NULL && node->generation > 0;
+            node->lines[k] =
+                (uint8_t)(is_unknown ? CTL_LINES_UNKNOWN : ctl_lines_compare(views[i], views[k]));
+            if (is_unknown || !ctl_holds_all(views[k], views[i])) {
                 ctl_set_add(&node->lacking, k);
             }
         }

@@ -115,18 +115,22 @@ struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx) {
     return side;
 }
 
-bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set) {
+enum ctl_lines ctl_lines_across(const struct ctl_survey *s, const struct ctl_set *set) {
     const struct ctl_set holders = ctl_select(s, IS_RUNNING | HAS_SECRET, 0);
-    const struct ctl_set others = ctl_set_without(holders, *set);
-    bool differs = false;
+    enum ctl_lines worst = CTL_LINES_SAME;
     for (size_t i = 0; i < s->count; i++) {
-        for (size_t k = 0; set->has[i] && holders.has[i] && k < s->count; k++) {
-            differs = differs ||
-                      (others.has[k] && (s->at[i].lacking.has[k] || s->at[k].lacking.has[i] ||
-                                         strcmp(s->at[i].secret_hash, s->at[k].secret_hash) != 0));
+        for (size_t k = 0; holders.has[i] && k < s->count; k++) {
+            const bool has_same_root = strcmp(s->at[i].secret_hash, s->at[k].secret_hash) == 0;
+            const enum ctl_lines pair =
+                has_same_root ? (enum ctl_lines)s->at[i].lines[k] : CTL_LINES_FORKED;
+            worst = holders.has[k] && set->has[i] != set->has[k] && pair > worst ? pair : worst;
         }
     }
-    return differs;
+    return worst;
+}
+
+bool ctl_may_have_forked(const struct ctl_survey *s, const struct ctl_set *set) {
+    return ctl_lines_across(s, set) != CTL_LINES_SAME;
 }
 
 unsigned ctl_wanted_count(const struct ctl_survey *s) {

@@ -11,6 +11,7 @@
 #include "ethereum/abi.h"
 #include "ethereum/sources_list.h"
 #include "novakmsctl/commands/doctor/topics.h"
+#include "novakmsctl/trust/lines.h"
 #include "novakmsctl/trust/origin.h"
 #include "novakmsctl/trust/recognize.h"
 
@@ -90,6 +91,7 @@ struct ctl_instance {
     /* The hash of that generation. Empty unless the node has confirmed it in KMSGenerations, or it is generation 0. */
     char generation_hash[CTL_HASH_TEXT_BYTES];
     struct ctl_set lacking; /* The instances that are not known to hold each of its generations. */
+    uint8_t lines[CTL_INSTANCE_COUNT_MAX]; /* An enum ctl_lines for each other instance. */
     bool has_side_generation;    /* It holds one that the shares of `generation` do not yield. */
     uint32_t missing_generation; /* 0: none. */
     uint32_t threshold;          /* 0: no custodians. */
@@ -218,8 +220,11 @@ struct ctl_set ctl_of_version(const struct ctl_survey *s, uint64_t version_id, u
 uint64_t ctl_main_version(const struct ctl_survey *s, unsigned all, unsigned none);
 /* Returns the working nodes that exchange data with instance idx, directly or not, and that instance. */
 struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx);
-/* Returns true if a node of the set and another node with the secret do not hold the same generations. */
-bool ctl_generations_differ(const struct ctl_survey *s, const struct ctl_set *set);
+/* Returns the worst verdict on a node of the set and another node, if both have the secret. */
+enum ctl_lines ctl_lines_across(const struct ctl_survey *s, const struct ctl_set *set);
+/* Returns true if the operator must find the real side before they stop the set. A node that is merely ahead may be
+ * the deceived one. */
+bool ctl_may_have_forked(const struct ctl_survey *s, const struct ctl_set *set);
 /* Returns how many nodes the cluster should have. */
 unsigned ctl_wanted_count(const struct ctl_survey *s);
 /* Returns the index of the instance with this wallet, or s->count. */

@@ -69,6 +69,7 @@ static const struct ctl_option_use key_create_options[] = {
     { .name = "expected-public-key" },
     { .name = "generation", .help = "The generation of the master secret. Default: the newest." },
     CTL_OWNER_USES,
+    CTL_LINE_USE,
     { 0 },
 };
 
@@ -77,20 +78,19 @@ static const struct ctl_option_use key_rotate_options[] = {
     { .name = "from-version" },
     { .name = "generation", .help = "The generation of the master secret. Default: the newest." },
     { .name = "confirm-reuse" },
+    CTL_LINE_USE,
     { 0 },
 };
 
 static const struct ctl_option_use key_disable_options[] = {
-    APP_USE,
-    { .name = "version", .help = "The newest version to disable." },
-    CTL_OWNER_USES,
+    APP_USE,        { .name = "version", .help = "The newest version to disable." },
+    CTL_OWNER_USES, CTL_LINE_USE,
     { 0 },
 };
 
 static const struct ctl_option_use key_enable_options[] = {
-    APP_USE,
-    { .name = "version", .help = "The oldest version to enable." },
-    CTL_OWNER_USES,
+    APP_USE,        { .name = "version", .help = "The oldest version to enable." },
+    CTL_OWNER_USES, CTL_LINE_USE,
     { 0 },
 };
 

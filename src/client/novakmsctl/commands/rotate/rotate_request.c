@@ -19,8 +19,6 @@
 #define RETRY_COUNT 240u
 #define RETRY_MS 250L
 
-typedef Novakms__V1__GetRotationResponse rotation_view;
-
 /* ---- Signing ---- */
 
 /* One signed request. It points into itself, so it must not move. */

@@ -14,8 +14,6 @@
 #define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
 #define FETCHED_BITS 32u
 
-typedef Novakms__V1__GetRotationResponse rotation_view;
-
 /* ---- Shared by both forms ---- */
 
 static const char *word_text(const uint8_t word[static ABI_WORD_BYTES],

@@ -35,18 +35,21 @@ static const struct ctl_option_use secret_set_options[] = {
     CTL_OWNER_FILE_USE,
     CTL_OWNER_USES,
     { .name = "salt" },
+    CTL_LINE_USE,
     { 0 },
 };
 
 static const struct ctl_option_use secret_list_options[] = {
     CTL_OWNER_FILE_USE,
     CTL_OWNER_USES,
+    CTL_LINE_USE,
     { 0 },
 };
 
 static const struct ctl_option_use secret_delete_options[] = {
     CTL_OWNER_FILE_USE,
     CTL_OWNER_USES,
+    CTL_LINE_USE,
     { 0 },
 };
 
@@ -59,6 +62,7 @@ static const struct ctl_command commands[] = {
         .help = "As the owner, store VALUE, standard input (-), --file or --env-file.",
         .example = "secret set --env-file .env --app-id 7 --identity owner.key",
         .options = secret_set_options,
+        .refuses_fork = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .has_secret_operand = true,
         .run = run_secret,
