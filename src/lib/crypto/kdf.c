@@ -56,26 +56,38 @@ static void hmac(const struct kdf_expander *e, const struct span *parts, size_t 
 }
 
 /* HKDF-Extract: the key to expand is HMAC(salt, master), where the salt is prefix and app_id. */
-static void extract(struct kdf_expander *e, const char *prefix, uint64_t app_id,
-                    const uint8_t *master) {
+static void extract(const char *prefix, uint64_t app_id, const uint8_t *master,
+                    uint8_t prk[static SHA256_BYTES]) {
     char salt[SALT_BYTES];
     int len = snprintf(salt, sizeof(salt), "%s%llu", prefix, (unsigned long long)app_id);
     ASSERT(len > 0 && (size_t)len < sizeof(salt));
     struct kdf_expander salted;
-    uint8_t prk[SHA256_BYTES];
     const struct span secret = { master, KDF_MASTER_BYTES };
     expander_start(&salted, span_str(salt));
     hmac(&salted, &secret, 1, prk);
-    expander_start(e, (struct span){ prk, sizeof(prk) });
-    secret_wipe(prk, sizeof(prk));
+}
+
+void kdf_extract(const uint8_t master[static KDF_MASTER_BYTES], uint64_t app_id,
+                 struct kdf_roots *out) {
+    extract("nova-kms:app:", app_id, master, out->v1);
+    extract("nova-kms:v2:app:", app_id, master, out->v2);
+    extract("nova-kms:keys:app:", app_id, master, out->named);
+    wipe_stack();
+}
+
+void kdf_app_init_roots(struct kdf_app *app, const struct kdf_roots *roots) {
+    expander_start(&app->expanders[KDF_NOVA_V1], (struct span){ roots->v1, SHA256_BYTES });
+    expander_start(&app->expanders[KDF_NOVA_V2], (struct span){ roots->v2, SHA256_BYTES });
+    expander_start(&app->named, (struct span){ roots->named, SHA256_BYTES });
+    wipe_stack();
 }
 
 RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTES],
                 uint64_t app_id) {
-    extract(&app->expanders[KDF_NOVA_V1], "nova-kms:app:", app_id, master);
-    extract(&app->expanders[KDF_NOVA_V2], "nova-kms:v2:app:", app_id, master);
-    extract(&app->named, "nova-kms:keys:app:", app_id, master);
-    wipe_stack();
+    struct kdf_roots roots;
+    kdf_extract(master, app_id, &roots);
+    kdf_app_init_roots(app, &roots);
+    secret_wipe(&roots, sizeof(roots));
     return OK;
 }
 

@@ -45,6 +45,18 @@ struct kdf_app {
 /* Borrows master for the call. Every app_id is allowed, including 0, which the sync key uses. */
 RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTES],
                 uint64_t app_id);
+
+/* The extracted keys of one app. They yield all of its keys, and neither the master secret nor another app's keys.
+ * This is key material, which the owner wipes. */
+struct kdf_roots {
+    uint8_t v1[SHA256_DIGEST_SIZE];
+    uint8_t v2[SHA256_DIGEST_SIZE];
+    uint8_t named[SHA256_DIGEST_SIZE];
+};
+/* The two halves of kdf_app_init. Both borrow their input for the call, and cannot fail. */
+void kdf_extract(const uint8_t master[static KDF_MASTER_BYTES], uint64_t app_id,
+                 struct kdf_roots *out);
+void kdf_app_init_roots(struct kdf_app *app, const struct kdf_roots *roots);
 /* Wipes the state. Accepts a zeroed or closed app. */
 void kdf_app_close(struct kdf_app *app);
 

@@ -29,7 +29,7 @@ static void material_close(struct material *material) {
 /* ---- Derivation ---- */
 
 static RC derive_material(const struct kdf_app *app, const struct named_key_id *id, uint8_t counter,
-                          struct material *out) {
+                          uint8_t *out) {
     uint8_t context[CONTEXT_BYTES];
     struct writer w = { context, 0, sizeof(context) };
     TRY(write_u32(&w, id->generation));
@@ -37,43 +37,43 @@ static RC derive_material(const struct kdf_app *app, const struct named_key_id *
     TRY(write_u32(&w, id->version));
     TRY(write_u8(&w, counter));
     const struct kdf_input input = { id->name, writer_span(&w) };
-    return kdf_derive_named(app, &input, out->bytes);
+    return kdf_derive_named(app, &input, out);
 }
 
 /* Fills key, whose type is set. INVALID only if the material is out of the curve's range. */
-static RC expand(struct material *material, struct named_key *key) {
-    memcpy(key->secret.bytes, material->bytes, sizeof(material->bytes));
+static RC expand(const uint8_t *material, struct named_key *key) {
+    memcpy(key->secret.bytes, material, KDF_NAMED_KEY_BYTES);
     switch (key->type) {
     case NAMED_KEY_XAES_256_GCM:
-        xaes_key_init(&key->secret.xaes, material->bytes);
+        xaes_key_init(&key->secret.xaes, material);
         return OK;
     case NAMED_KEY_HMAC_SHA256:
         return OK;
     case NAMED_KEY_SIGNER:
     case NAMED_KEY_SECP256K1:
-        return schnorr_key_init(&key->secret.secp256k1.internal, material->bytes, key->public_key);
+        return schnorr_key_init(&key->secret.secp256k1.internal, material, key->public_key);
     case NAMED_KEY_ED25519:
         ENSURE(sodium_init() >= 0, CRYPTO);
-        ENSURE(crypto_sign_ed25519_seed_keypair(key->public_key, key->secret.ed25519,
-                                                material->bytes) == 0,
+        ENSURE(crypto_sign_ed25519_seed_keypair(key->public_key, key->secret.ed25519, material) ==
+                   0,
                CRYPTO);
         return OK;
     case NAMED_KEY_P256:
-        return p256_public(material->bytes, key->public_key);
+        return p256_public(material, key->public_key);
     case NAMED_KEY_AGE:
-        return x25519_public(material->bytes, key->public_key);
+        return x25519_public(material, key->public_key);
     }
     return ERR(CRYPTO);
 }
 
-static RC derive(const struct kdf_app *app, const struct named_key_id *id, struct named_key *out) {
-    AUTO(material_close) struct material material = { 0 };
+static RC derive(const struct kdf_app *app, const struct named_key_id *id, struct named_key *out,
+                 uint8_t *material) {
     struct rc rc = ERR(INVALID);
     out->type = id->type;
     /* One P-256 candidate in 2^32 is out of range. Any other failure must not lead to another key. */
     for (uint32_t counter = 0; counter <= UINT8_MAX && rc.err == E_INVALID; counter++) {
-        rc = derive_material(app, id, (uint8_t)counter, &material);
-        rc = rc.err == E_OK ? expand(&material, out) : ERR(CRYPTO);
+        rc = derive_material(app, id, (uint8_t)counter, material);
+        rc = rc.err == E_OK ? expand(material, out) : ERR(CRYPTO);
     }
     if (rc.err != E_OK) {
         named_key_close(out);
@@ -83,16 +83,23 @@ static RC derive(const struct kdf_app *app, const struct named_key_id *id, struc
 
 RC named_key_derive(const struct kdf_app *app, const struct named_key_id *id,
                     struct named_key *out) {
+    AUTO(material_close) struct material material = { 0 };
+    return named_key_derive_bytes(app, id, out, material.bytes);
+}
+
+RC named_key_derive_bytes(const struct kdf_app *app, const struct named_key_id *id,
+                          struct named_key *out, uint8_t bytes[static KDF_NAMED_KEY_BYTES]) {
     named_key_close(out);
     ENSURE(child_name_is_key(id->name) && named_key_is_type(id->type), INVALID);
-    return derive(app, id, out);
+    return derive(app, id, out, bytes);
 }
 
 RC named_key_derive_signer(const struct kdf_app *app_zero, uint32_t generation,
                            struct named_key *out) {
     const struct named_key_id id = { 0, SPAN_LIT(SIGNER_NAME), NAMED_KEY_SIGNER, generation, 1 };
     named_key_close(out);
-    return derive(app_zero, &id, out);
+    AUTO(material_close) struct material material = { 0 };
+    return derive(app_zero, &id, out, material.bytes);
 }
 
 void named_key_close(struct named_key *key) {

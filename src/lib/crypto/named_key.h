@@ -46,6 +46,9 @@ struct named_key {
  * name or type; CRYPTO. */
 RC named_key_derive(const struct kdf_app *app, const struct named_key_id *id,
                     struct named_key *out);
+/* Like named_key_derive, and also writes the key's 32 bytes, which the caller wipes, also on error. */
+RC named_key_derive_bytes(const struct kdf_app *app, const struct named_key_id *id,
+                          struct named_key *out, uint8_t bytes[static KDF_NAMED_KEY_BYTES]);
 /* Like named_key_derive, for the key that signs statements. `app_zero` is the state of app id 0. */
 RC named_key_derive_signer(const struct kdf_app *app_zero, uint32_t generation,
                            struct named_key *out);

@@ -3,10 +3,12 @@
  * (backup.h). */
 #include "formats/backup.h"
 
+#include "crypto/hkdf.h"
 #include "crypto/random.h"
 
 /* Followed by the version, in two bytes. */
 #define MAGIC "NovaKMS backup"
+#define KEY_SALT "nova-kms:backup:1"
 
 #define FLAG_LATE 1u
 #define FLAG_END 2u
@@ -81,6 +83,14 @@ RC backup_header_read(struct span file, struct backup_header *out, struct status
         return FAIL(why, MALFORMED, "has a damaged header");
     }
     out->is_unproven = flags != 0;
+    return OK;
+}
+
+RC backup_key_derive(struct span secret, struct span id, struct xaes_key *out) {
+    uint8_t key[XAES_KEY_BYTES];
+    TRY(hkdf(&(struct hkdf){ SPAN_LIT(KEY_SALT), secret, id }, key, sizeof(key)));
+    xaes_key_init(out, key);
+    secret_wipe(key, sizeof(key));
     return OK;
 }
 

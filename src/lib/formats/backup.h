@@ -3,7 +3,7 @@
  *
  * A backup is a header followed by chunks. The node encrypts each chunk, so the file can be kept on
  * untrusted storage. Each file has its own key, derived from a generation of the master secret and
- * a random id (node/keys/backup.h). A chunk has an encrypted head and an encrypted body of records. Each head
+ * a random id (backup_key_derive). A chunk has an encrypted head and an encrypted body of records. Each head
  * contains the tag of the previous head. A final chunk without a body marks the file as complete,
  * and gives its date and record counts.
  *
@@ -61,6 +61,10 @@ struct span backup_header_write(const struct backup_header *header,
 /* Reads the header from the start of a file, and ignores what follows. MALFORMED, with a message that
  * begins with a verb: "is not a backup of Nova KMS". */
 RC backup_header_read(struct span file, struct backup_header *out, struct status *why);
+
+/* Derives a file's key from its id and the 32 bytes of its generation's secret. *out must be in locked memory
+ * or on a stack that is wiped. The caller calls xaes_key_close. CRYPTO. */
+RC backup_key_derive(struct span secret, struct span id, struct xaes_key *out);
 
 /* ---- Chunks ---- */
 

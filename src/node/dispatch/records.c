@@ -161,9 +161,9 @@ static RC read_stored(struct dispatch_worker *worker, struct dispatch_call *call
     ENSURE(rc.err != E_NOT_FOUND, UNAVAILABLE); /* The master secret is missing, not the record. */
     TRY(rc);
     ENSURE(value.ciphertext_len >= STATE_SEAL_BYTES, BAD_AUTH);
-    TRY(state_seal_decrypt(&(struct state_seal){ &keys->seal, query.app_id, key },
-                           (struct span){ value.ciphertext, value.ciphertext_len },
-                           value.ciphertext + XAES_NONCE_BYTES));
+    TRY(stored_value_decrypt(&(struct stored_value){ &keys->seal, query.app_id, key },
+                             (struct span){ value.ciphertext, value.ciphertext_len },
+                             value.ciphertext + XAES_NONCE_BYTES));
     *out = (struct dispatch_value){ .is_found = true,
                                     .plain = dispatch_span(dispatch_plain(&value)),
                                     .stamp = value.stamp };

@@ -146,11 +146,11 @@ RC dispatch_seal_value(struct dispatch_worker *worker, struct dispatch_call *cal
                        struct span value, struct span *out) {
     const struct keys_app *keys = NULL;
     TRY(dispatch_app_keys_of(worker, call, &keys));
-    const struct state_seal seal = { &keys->seal, call->caller->app_id, key };
+    const struct stored_value seal = { &keys->seal, call->caller->app_id, key };
     uint8_t *ciphertext = arena_take(call->arena, STATE_SEAL_BYTES + value.len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_nonce(&worker->nonces, ciphertext, XAES_NONCE_BYTES));
-    TRY(state_seal_encrypt(&seal, value, ciphertext));
+    TRY(stored_value_encrypt(&seal, value, ciphertext));
     *out = (struct span){ ciphertext, STATE_SEAL_BYTES + value.len };
     return OK;
 }
@@ -305,10 +305,10 @@ static RC open_value(struct dispatch_worker *worker, struct dispatch_call *call,
                      const struct state_store_value *value) {
     const struct keys_app *keys = NULL;
     TRY(dispatch_app_keys_of(worker, call, &keys));
-    const struct state_seal seal = { &keys->seal, call->caller->app_id, key };
+    const struct stored_value seal = { &keys->seal, call->caller->app_id, key };
     ENSURE(value->ciphertext_len >= STATE_SEAL_BYTES, TRUNCATED);
     const struct span stored = { value->ciphertext, value->ciphertext_len };
-    return state_seal_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
+    return stored_value_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
 }
 
 bool dispatch_open_value(struct dispatch_worker *worker, struct dispatch_call *call,

@@ -30,7 +30,7 @@ static struct audit_gap gap_until(enum audit_cause cause, uint64_t unix_ms) {
 static RC read_gap(const struct state_own *own, struct span key, struct audit_gap *out) {
     AUTO(xaes_key_close) struct xaes_key data_key = { 0 };
     AUTO(arena_close) struct arena arena = { 0 };
-    const struct state_seal seal = { &data_key, STORE_AUDIT_ID, key };
+    const struct stored_value seal = { &data_key, STORE_AUDIT_ID, key };
     struct span value = SPAN_EMPTY;
     arena_init(&arena, ARENA_BYTES);
     TRY(state_own_key(own->shared->keys, own->secret_hash, STORE_AUDIT_ID, &data_key));

@@ -26,7 +26,7 @@ static RC encrypt(const struct state_own *own, uint64_t namespace_id,
                   const struct state_own_write *write, uint8_t ciphertext[static CIPHERTEXT_BYTES],
                   struct store_write *out) {
     struct xaes_key data_key;
-    const struct state_seal seal = { &data_key, namespace_id, write->key };
+    const struct stored_value seal = { &data_key, namespace_id, write->key };
     ASSERT(write->value.len <= STATE_OWN_VALUE_BYTES_MAX);
     *out = (struct store_write){ .app_id = namespace_id,
                                  .key = write->key,
@@ -36,7 +36,7 @@ static RC encrypt(const struct state_own *own, uint64_t namespace_id,
                                  .was_here = true };
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     TRY(state_own_key(own->shared->keys, own->secret_hash, namespace_id, &data_key));
-    struct rc rc = state_seal_encrypt(&seal, write->value, ciphertext);
+    struct rc rc = stored_value_encrypt(&seal, write->value, ciphertext);
     xaes_key_close(&data_key);
     return rc;
 }
@@ -74,7 +74,7 @@ RC state_own_write_in(const struct state_own *own, uint64_t namespace_id,
     return rc;
 }
 
-RC state_own_read(struct state_store *kv, const struct state_seal *seal, uint64_t now_unix_ms,
+RC state_own_read(struct state_store *kv, const struct stored_value *seal, uint64_t now_unix_ms,
                   struct arena *arena, struct span *value) {
     const struct state_store_query query = { .app_id = seal->app_id,
                                              .key = seal->key,
@@ -84,7 +84,7 @@ RC state_own_read(struct state_store *kv, const struct state_seal *seal, uint64_
     TRY(state_store_get(kv, &query, arena, &found));
     ENSURE(found.ciphertext_len >= STATE_SEAL_BYTES, TRUNCATED);
     uint8_t *plain = found.ciphertext + XAES_NONCE_BYTES;
-    TRY(state_seal_decrypt(seal, (struct span){ found.ciphertext, found.ciphertext_len }, plain));
+    TRY(stored_value_decrypt(seal, (struct span){ found.ciphertext, found.ciphertext_len }, plain));
     *value = (struct span){ plain, found.ciphertext_len - STATE_SEAL_BYTES };
     return OK;
 }
@@ -92,7 +92,7 @@ RC state_own_read(struct state_store *kv, const struct state_seal *seal, uint64_
 RC state_own_get(const struct state_own *own, struct span key, struct arena *arena,
                  struct span *value) {
     struct xaes_key data_key;
-    const struct state_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
+    const struct stored_value seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
     TRY(state_own_key(own->shared->keys, own->secret_hash, AUTH_APP_ID_CLUSTER, &data_key));
     struct rc rc = state_own_read(own->shared->kv, &seal, own->now_unix_ms, arena, value);
     xaes_key_close(&data_key);

@@ -41,7 +41,7 @@ RC state_own_get(const struct state_own *own, struct span key, struct arena *are
 RC state_own_key(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
                  uint64_t namespace_id, struct xaes_key *out);
 /* Like state_own_get, for a record of any namespace whose data key the caller has. */
-RC state_own_read(struct state_store *kv, const struct state_seal *seal, uint64_t now_unix_ms,
+RC state_own_read(struct state_store *kv, const struct stored_value *seal, uint64_t now_unix_ms,
                   struct arena *arena, struct span *value);
 /* Returns the time at which a record was written, or 0 if it cannot be read. */
 uint64_t state_own_written_unix_ms(const struct state_own *own, struct span key);

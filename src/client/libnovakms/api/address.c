@@ -4,10 +4,9 @@
 
 #define BASE 58u
 
-/* Writes 32 bytes as at most 44 digits. Each leading zero byte becomes one zero digit. */
-static void write_base58(struct span key, char out[static PUBLIC_KEY_ADDRESS_BYTES]) {
+void client_write_base58(struct span key, char *out) {
     static const char alphabet[] = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
-    uint8_t digits[PUBLIC_KEY_ADDRESS_BYTES] = { 0 }; /* The least significant comes first. */
+    uint8_t digits[CLIENT_BASE58_TEXT_BYTES] = { 0 }; /* The least significant comes first. */
     size_t count = 0;
     size_t zero_count = 0;
     for (size_t i = 0; i < key.len; i++) {
@@ -25,12 +24,13 @@ static void write_base58(struct span key, char out[static PUBLIC_KEY_ADDRESS_BYT
         out[i] = alphabet[digits[count - 1 - i]];
     }
     out[count] = '\0';
+    secret_wipe(digits, sizeof(digits));
 }
 
 RC client_key_format(enum named_key_type type, struct span key, struct public_key_texts *out) {
     TRY(public_key_format(type, key, out));
     if (type == NAMED_KEY_ED25519) {
-        write_base58(key, out->address);
+        client_write_base58(key, out->address);
     }
     return OK;
 }

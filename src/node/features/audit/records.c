@@ -112,7 +112,7 @@ RC audit_keys_sign(const struct audit_keys *keys, struct span text, struct eth_s
 
 RC audit_record_read(const struct audit_keys *keys, const struct audit_key *key,
                      uint64_t now_unix_ms, struct arena *arena, struct audit_segment *out) {
-    const struct state_seal seal = { &keys->data_key, STORE_AUDIT_ID, audit_key_span(key) };
+    const struct stored_value seal = { &keys->data_key, STORE_AUDIT_ID, audit_key_span(key) };
     struct span plain = SPAN_EMPTY;
     *out = (struct audit_segment){ 0 };
     TRY(state_own_read(keys->shared->kv, &seal, now_unix_ms, arena, &plain));

@@ -199,11 +199,12 @@ static RC store_draft(struct draft *draft) {
     struct writer plain = { draft->scratch, 0, AUDIT_SEGMENT_BYTES_MAX };
     TRY(audit_segment_write(&plain, segment));
     const struct audit_key key = audit_key_of(&segment->head, draft->tail.segment_unix_ms);
-    const struct state_seal seal = { &draft->keys->data_key, STORE_AUDIT_ID, audit_key_span(&key) };
+    const struct stored_value seal = { &draft->keys->data_key, STORE_AUDIT_ID,
+                                       audit_key_span(&key) };
     uint8_t *ciphertext = arena_take(&draft->arena, plain.len + STATE_SEAL_BYTES);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
-    TRY(state_seal_encrypt(&seal, writer_span(&plain), ciphertext));
+    TRY(stored_value_encrypt(&seal, writer_span(&plain), ciphertext));
     return change(draft->round,
                   (struct store_write){ .key = seal.key,
                                         .ciphertext = { ciphertext, plain.len + STATE_SEAL_BYTES },

@@ -12,13 +12,13 @@ static RC encrypt_value(struct takeover_stored_records *stored_records,
                         const struct takeover_write *write, struct span *out) {
     const struct keys_app *keys = NULL;
     TRY(keys_apps_get(stored_records->keys, write->app_id, &keys));
-    const struct state_seal seal = { &keys->seal, write->app_id, write->key };
+    const struct stored_value seal = { &keys->seal, write->app_id, write->key };
     size_t len = STATE_SEAL_BYTES + write->value.len;
     uint8_t *ciphertext = arena_take(&stored_records->arena, len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     *out = (struct span){ ciphertext, len };
-    return state_seal_encrypt(&seal, write->value, ciphertext);
+    return stored_value_encrypt(&seal, write->value, ciphertext);
 }
 
 static RC put(struct store *store, const struct store_write *write, bool is_first,
@@ -70,7 +70,7 @@ RC takeover_stored_records_get(struct takeover_stored_records *stored_records, u
                                struct span key, struct span *value) {
     const struct keys_app *keys = NULL;
     TRY(keys_apps_get(stored_records->keys, app_id, &keys));
-    const struct state_seal seal = { &keys->seal, app_id, key };
+    const struct stored_value seal = { &keys->seal, app_id, key };
     return state_own_read(stored_records->shared->kv, &seal, stored_records->now_unix_ms,
                           &stored_records->arena, value);
 }

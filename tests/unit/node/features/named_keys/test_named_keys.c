@@ -66,8 +66,8 @@ static void put_record(struct fixture *f, const uint8_t *bytes) {
     const struct keys_app *keys = NULL;
     struct store_written written;
     assert_ok(keys_apps_get(f->worker.keys, write.app_id, &keys));
-    assert_ok(state_seal_encrypt(&(struct state_seal){ &keys->seal, write.app_id, write.key },
-                                 (struct span){ bytes, sizeof(stored) }, ciphertext));
+    assert_ok(stored_value_encrypt(&(struct stored_value){ &keys->seal, write.app_id, write.key },
+                                   (struct span){ bytes, sizeof(stored) }, ciphertext));
     assert_ok(state_store_put(f->shared.kv, &write, &written));
 }
 
