@@ -3,7 +3,7 @@ file(GLOB sources CONFIGURE_DEPENDS common/*.c signing/*.c trust/*.c commands/*.
 nova_embed(ctl_app_registry_code novakmsctl/trust/recognize.h ${CMAKE_SOURCE_DIR}/src/lib/registry/app-registry-1.hex)
 nova_module(ctl
   SOURCES ${sources} ctl_app_registry_code.c
-  MODULES aws_kms options libnovakms attestation custody formats registry ethereum wire crypto base
+  MODULES aws_kms options libnovakms attestation custody rotation formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Nettle::Nettle Uv::Uv)
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)

@@ -1,3 +1,3 @@
 nova_module(custody
   SOURCES custody.c
-  MODULES crypto base)
+  MODULES rotation crypto base)

@@ -92,3 +92,55 @@ bool custody_may_give(const struct custody_share *share, const struct generation
     }
     return true;
 }
+
+/* ---- Strict builds ---- */
+
+struct custody_line custody_trace(const struct custody_rule *rule,
+                                  const struct generation_list *chain, const uint8_t *root) {
+    struct custody_line line = { .chain = chain, .root = root };
+    rotation_line_trace(chain, root, rule->pin, &rule->review, &line.traced);
+    return line;
+}
+
+/* Returns 0 if no entry has the hash. */
+static uint32_t number_of(const struct generation_list *chain, const uint8_t *hash) {
+    uint32_t number = (uint32_t)chain->count;
+    while (number > 0 && !generation_hash_equal(chain->at[number - 1].hash, hash)) {
+        number--;
+    }
+    return number;
+}
+
+enum rotation_role custody_role(const struct custody_line *line, const uint8_t *hash) {
+    if (generation_hash_equal(hash, line->root)) {
+        return ROTATION_ON_LINE;
+    }
+    const uint32_t number = number_of(line->chain, hash);
+    return number == 0 ? ROTATION_OFF_LINE : line->traced.roles[number];
+}
+
+bool custody_line_may_save(const struct custody_line *line, const struct custody_share *offered) {
+    return custody_role(line, offered->hash) == ROTATION_ON_LINE ||
+           (offered->generation > line->chain->count &&
+            custody_yields(offered, line->traced.last_hash));
+}
+
+bool custody_line_may_give(const struct custody_line *line, const struct custody_share *share,
+                           const uint8_t *newest) {
+    if (custody_role(line, newest) != ROTATION_ON_LINE) {
+        return false;
+    }
+    if (share == NULL) {
+        return true;
+    }
+    switch (custody_role(line, share->hash)) {
+    case ROTATION_ON_LINE:
+        break;
+    case ROTATION_DETACHED:
+        return !generation_hash_equal(newest, line->root) &&
+               number_of(line->chain, newest) >= line->traced.pin;
+    case ROTATION_OFF_LINE: /* The share of an abandoned rotation still recovers its ancestors. */
+        return number_of(line->chain, share->hash) == 0 && custody_yields(share, newest);
+    }
+    return true;
+}

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "crypto/generation.h"
+#include "rotation/line.h"
 
 /* The generation that a share yields. The shares of one call have the same generation 0. */
 struct custody_share {
@@ -59,3 +60,27 @@ struct custody_choice custody_choose(const struct custody_folder *folder);
  * `root` is the hash of generation 0. `share` is NULL if no authentic text names its generation. */
 bool custody_may_give(const struct custody_share *share, const struct generation_list *chain,
                       const uint8_t *root, const uint8_t *newest);
+
+/* ---- With "strict on", the build's rule and the chain decide which line is real ---- */
+
+/* The settings of a strict build that select its line. */
+struct custody_rule {
+    uint8_t pin[GENERATION_HASH_BYTES]; /* Zero: none. */
+    struct rotation_review review;
+};
+
+/* A rule, applied to the contract's entries. It borrows `chain` and `root`. */
+struct custody_line {
+    const struct generation_list *chain;
+    const uint8_t *root;
+    struct rotation_line traced;
+};
+struct custody_line custody_trace(const struct custody_rule *rule,
+                                  const struct generation_list *chain, const uint8_t *root);
+/* Returns the role of the generation with this hash. A hash that the chain lacks is off the line. */
+enum rotation_role custody_role(const struct custody_line *line, const uint8_t *hash);
+/* Returns true if an offered share is of the line, or would extend it once its entry is appended. */
+bool custody_line_may_save(const struct custody_line *line, const struct custody_share *offered);
+/* Like custody_may_give, but no confirmation overrides the result. */
+bool custody_line_may_give(const struct custody_line *line, const struct custody_share *share,
+                           const uint8_t *newest);

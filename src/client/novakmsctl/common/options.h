@@ -25,6 +25,7 @@
 #include "novakmsctl/common/condition.h"
 #include "novakmsctl/common/format.h"
 #include "novakmsctl/trust/cluster_file.h"
+#include "novakmsctl/trust/rule.h"
 #include "options/where.h"
 
 /* Exit codes; part of the interface (novakmsctl.1). */
@@ -101,6 +102,7 @@ struct ctl_options {
     const char *signer;
     bool skips_attestation;
     const char *anchor_dir;
+    struct ctl_strict strict;
     const char *origin;
     const char *origin_measurements; /* A valid list, or NULL. */
     enum ctl_administrator administrator;

@@ -23,7 +23,7 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
 
-#define FILE_BYTES_MAX 4096
+#define FILE_BYTES_MAX (4096 + CLIENT_MEASUREMENT_COUNT_MAX * (8 + CTL_RULE_TEXT_BYTES))
 #define NAME_BYTES 96
 #define FIRST_LINE "novakms-anchor 1"
 /* A file that was cut short must not read as one without an anchor. */
@@ -31,6 +31,8 @@
 #define TILDE_ADVICE "Your shell has not expanded the ~: write $HOME instead."
 #define SET_LINE "anchor set"
 #define APPROVAL_LINE "approval seen"
+#define STRICT_LINE "strict seen"
+#define RULE_WORD " strict "
 
 /* ---- Clusters and their files ---- */
 
@@ -102,11 +104,36 @@ size_t ctl_anchor_find(const struct ctl_anchor *anchor, const uint8_t *measureme
     return idx;
 }
 
-/* Parses "0xMEASUREMENT", or "0xMEASUREMENT until UNIX-SECONDS". */
+static size_t count_rules(const struct ctl_anchor *anchor) {
+    size_t count = 0;
+    for (size_t i = 0; i < anchor->accepted.count; i++) {
+        count += anchor->rules[i] != NULL ? 1 : 0;
+    }
+    return count;
+}
+
+bool ctl_anchor_needs_rule(const struct ctl_anchor *anchor, const uint8_t *measurement) {
+    return (anchor->has_seen_strict || count_rules(anchor) > 0) &&
+           ctl_anchor_find(anchor, measurement) == anchor->accepted.count;
+}
+
+const struct custody_rule *ctl_anchor_rule(const struct ctl_anchor *anchor) {
+    const size_t count = anchor->accepted.count;
+    return count > 0 && count_rules(anchor) == count ? anchor->rules[count - 1] : NULL;
+}
+
+/* Parses "0xMEASUREMENT [until UNIX-SECONDS] [strict RULE]". */
 static RC read_entry(struct span line, struct ctl_anchor *out) {
     const size_t idx = out->accepted.count;
     struct span word = SPAN_EMPTY;
     uint64_t until_unix_s = 0;
+    const struct custody_rule *rule = NULL;
+    const struct span rest = text_find(line, RULE_WORD);
+    if (rest.len > 0) {
+        TRY(ctl_rule_read(
+            (struct span){ rest.ptr + strlen(RULE_WORD), rest.len - strlen(RULE_WORD) }, &rule));
+        line.len -= rest.len;
+    }
     ENSURE(out->is_set && idx < CLIENT_MEASUREMENT_COUNT_MAX && text_next(&line, &word), MALFORMED);
     TRY(hex_decode(word, out->accepted.at[idx], ATTESTATION_MEASUREMENT_BYTES));
     ENSURE(ctl_anchor_find(out, out->accepted.at[idx]) == idx, MALFORMED);
@@ -117,6 +144,7 @@ static RC read_entry(struct span line, struct ctl_anchor *out) {
             return OK;
         }
     }
+    out->rules[idx] = rule;
     out->until_unix_s[out->accepted.count++] = until_unix_s;
     return OK;
 }
@@ -139,6 +167,8 @@ static RC parse(struct span text, struct ctl_anchor *out, size_t *number) {
             out->is_set = true;
         } else if (text_is(line, APPROVAL_LINE)) {
             out->has_seen_approval = true;
+        } else if (text_is(line, STRICT_LINE)) {
+            out->has_seen_strict = true;
         } else {
             ENSURE(read_entry(line, out).err == E_OK, MALFORMED);
         }
@@ -153,7 +183,7 @@ static bool is_absent(const char *path) {
 }
 
 static bool read_file(const char *path, struct ctl_anchor *out) {
-    uint8_t bytes[FILE_BYTES_MAX];
+    static uint8_t bytes[FILE_BYTES_MAX]; /* Too large for the stack. */
     struct writer buffer = { bytes, 0, sizeof(bytes) };
     struct span text = SPAN_EMPTY;
     struct status why = { 0 };
@@ -335,9 +365,13 @@ bool ctl_anchor_survey(const struct ctl_options *o, struct ctl_anchor_survey *ou
 
 /* ---- Changing ---- */
 
-static bool add_entry(struct ctl_anchor *anchor, const uint8_t *measurement,
-                      uint64_t until_unix_s) {
+static bool add_entry(struct ctl_anchor *anchor, const uint8_t *measurement, uint64_t until_unix_s,
+                      struct ctl_strict strict) {
     const size_t idx = ctl_anchor_find(anchor, measurement);
+    if (!strict.is_given && ctl_anchor_needs_rule(anchor, measurement)) {
+        ctl_complain("your anchor is of a strict cluster, and was not changed. " CTL_RULE_ADVICE);
+        return false;
+    }
     if (idx == CLIENT_MEASUREMENT_COUNT_MAX) {
         ctl_complain("an anchor holds at most %u measurements: remove those of retired versions "
                      "with `novakmsctl anchor remove`.",
@@ -345,12 +379,19 @@ static bool add_entry(struct ctl_anchor *anchor, const uint8_t *measurement,
         return false;
     }
     uint64_t *until = &anchor->until_unix_s[idx];
+    const bool was_lasting = idx < anchor->accepted.count && *until == 0;
+    if (strict.is_given || idx == anchor->accepted.count) {
+        anchor->rules[idx] = strict.rule;
+    }
     if (idx == anchor->accepted.count) {
         memcpy(anchor->accepted.at[anchor->accepted.count++], measurement,
                ATTESTATION_MEASUREMENT_BYTES);
         *until = until_unix_s;
     } else if (until_unix_s == 0 || (*until != 0 && until_unix_s > *until)) {
         *until = until_unix_s;
+    }
+    if (*until == 0 && (strict.is_given || !was_lasting)) {
+        anchor->has_seen_strict = anchor->rules[idx] != NULL;
     }
     return true;
 }
@@ -369,6 +410,7 @@ static bool remove_entry(struct ctl_anchor *anchor, const uint8_t *measurement) 
     for (size_t i = idx; i < anchor->accepted.count; i++) {
         memcpy(anchor->accepted.at[i], anchor->accepted.at[i + 1], ATTESTATION_MEASUREMENT_BYTES);
         anchor->until_unix_s[i] = anchor->until_unix_s[i + 1];
+        anchor->rules[i] = anchor->rules[i + 1];
     }
     return true;
 }
@@ -380,36 +422,46 @@ static bool change_entry(struct ctl_anchor *anchor, const struct ctl_anchor_chan
     switch (change->kind) {
     case CTL_ANCHOR_ADD:
         anchor->is_set = true;
-        return add_entry(anchor, measurement, 0);
+        return add_entry(anchor, measurement, 0, change->strict);
     case CTL_ANCHOR_REMOVE:
         return remove_entry(anchor, measurement);
     case CTL_ANCHOR_APPROVE:
-        return !anchor->is_set || add_entry(anchor, measurement, change->until_unix_s);
+        return !anchor->is_set ||
+               add_entry(anchor, measurement, change->until_unix_s, change->strict);
     case CTL_ANCHOR_WITHDRAW:
         return !lapses || remove_entry(anchor, measurement);
     case CTL_ANCHOR_CONFIRM:
-        return !lapses || add_entry(anchor, measurement, 0);
+        return !lapses || add_entry(anchor, measurement, 0, change->strict);
     case CTL_ANCHOR_SEE_APPROVAL:
         break;
     }
     return true;
 }
 
+static RC write_entry(struct writer *w, const struct ctl_anchor *anchor, size_t idx) {
+    char text[CTL_RULE_TEXT_BYTES];
+    const struct span measurement = { anchor->accepted.at[idx], ATTESTATION_MEASUREMENT_BYTES };
+    TRY(write_span(w, span_str(ctl_hex_text(measurement, text))));
+    if (anchor->until_unix_s[idx] != 0) {
+        (void)snprintf(text, sizeof(text), " until %" PRIu64, anchor->until_unix_s[idx]);
+        TRY(write_span(w, span_str(text)));
+    }
+    if (anchor->rules[idx] != NULL) {
+        TRY(write_span(w, SPAN_LIT(RULE_WORD)));
+        TRY(write_span(w, span_str(ctl_rule_text(anchor->rules[idx], text))));
+    }
+    return write_span(w, SPAN_LIT("\n"));
+}
+
 static RC write_file(const char *path, const struct ctl_anchor *anchor) {
-    uint8_t bytes[FILE_BYTES_MAX];
+    static uint8_t bytes[FILE_BYTES_MAX]; /* Too large for the stack. */
     struct writer w = { bytes, 0, sizeof(bytes) };
     TRY(write_span(&w, SPAN_LIT(FIRST_LINE "\n")));
     TRY(write_span(&w, span_str(anchor->has_seen_approval ? APPROVAL_LINE "\n" : "")));
+    TRY(write_span(&w, span_str(anchor->has_seen_strict ? STRICT_LINE "\n" : "")));
     TRY(write_span(&w, span_str(anchor->is_set ? SET_LINE "\n" : "")));
     for (size_t i = 0; i < anchor->accepted.count; i++) {
-        char hex[2 + HEX_TEXT_BYTES(ATTESTATION_MEASUREMENT_BYTES)] = "0x";
-        char end[32] = "\n";
-        hex_encode((struct span){ anchor->accepted.at[i], ATTESTATION_MEASUREMENT_BYTES }, hex + 2);
-        if (anchor->until_unix_s[i] != 0) {
-            (void)snprintf(end, sizeof(end), " until %" PRIu64 "\n", anchor->until_unix_s[i]);
-        }
-        TRY(write_span(&w, span_str(hex)));
-        TRY(write_span(&w, span_str(end)));
+        TRY(write_entry(&w, anchor, i));
     }
     TRY(write_span(&w, SPAN_LIT(LAST_LINE "\n")));
     return file_replace(path, writer_span(&w));

@@ -24,11 +24,19 @@ bool ctl_clusters_differ(const struct ctl_cluster *a, const struct ctl_cluster *
 struct ctl_anchor {
     bool is_set; /* Stays true when the last entry is removed, and no node is accepted then. */
     bool has_seen_approval;
+    bool
+        has_seen_strict; /* It outlasts the strict entries, until code without a rule is added for good. */
     struct client_measurements accepted;
     /* For each entry: when the approval that added it expires. 0: the entry does not lapse. */
     uint64_t until_unix_s[CLIENT_MEASUREMENT_COUNT_MAX];
+    const struct custody_rule
+        *rules[CLIENT_MEASUREMENT_COUNT_MAX]; /* Static. NULL: the build is not strict. */
 };
 
+/* Returns true if this code may be accepted only with --strict: it is new to an anchor that has been strict. */
+bool ctl_anchor_needs_rule(const struct ctl_anchor *anchor, const uint8_t *measurement);
+/* Returns the rule of the last entry if all entries have a rule, and otherwise NULL. */
+const struct custody_rule *ctl_anchor_rule(const struct ctl_anchor *anchor);
 /* Returns the index of a measurement's entry, or anchor->accepted.count if there is none. */
 size_t ctl_anchor_find(const struct ctl_anchor *anchor, const uint8_t *measurement);
 /* Writes the path of a cluster's file, or "" if the user has no home directory. */
@@ -63,6 +71,8 @@ struct ctl_anchor_change {
     } kind;
     struct client_measurements measurements;
     uint64_t until_unix_s;
+    struct ctl_strict
+        strict; /* For ADD and APPROVE. Unless it is given, an entry keeps its rule. */
 };
 /* Applies a change to a cluster's file, as a whole or not at all. On success *out is the new content. */
 bool ctl_anchor_change(const struct ctl_options *o, const struct ctl_cluster *cluster,

@@ -46,8 +46,12 @@ bool ctl_holds_all(const rotation_view *keeper, const rotation_view *view) {
     return is_held;
 }
 
-/* A node does not report an entry below its newest generation as missing, so its line is counted. */
-static bool knows_other_entry(const rotation_view *view) {
+/* Returns true if another entry could be the real one. For a strict node, no other entry counts. A node does not
+ * report an entry below its newest generation as missing, so its line is counted. */
+static bool may_be_astray(const rotation_view *view) {
+    if (view->strict != NULL) {
+        return false;
+    }
     uint32_t count = 0;
     for (size_t i = 0; i < view->n_held; i++) {
         count += ctl_line_has(view, view->held[i]) ? 1 : 0;
@@ -60,7 +64,7 @@ enum ctl_lines ctl_lines_compare(const rotation_view *a, const rotation_view *b)
     if (!ctl_line_has(a, ctl_newest_held(b)) && !ctl_line_has(b, ctl_newest_held(a))) {
         return CTL_LINES_FORKED;
     }
-    if ((a == NULL) != (b == NULL) && knows_other_entry(a != NULL ? a : b)) {
+    if ((a == NULL) != (b == NULL) && may_be_astray(a != NULL ? a : b)) {
         return CTL_LINES_UNKNOWN;
     }
     return ctl_holds_all(a, b) && ctl_holds_all(b, a) ? CTL_LINES_SAME : CTL_LINES_UNEVEN;

@@ -110,6 +110,13 @@ bool ctl_trust_lapses(const struct ctl_trust *trust, const uint8_t *measurement)
     return idx < trust->anchor.accepted.count && trust->anchor.until_unix_s[idx] != 0;
 }
 
+const struct custody_rule *ctl_trust_rule(const struct ctl_options *o, const uint8_t *measurement) {
+    const struct ctl_anchor *anchor = &o->trust->anchor;
+    const size_t idx = ctl_anchor_find(anchor, measurement);
+    return o->strict.is_given || idx == anchor->accepted.count ? o->strict.rule
+                                                               : anchor->rules[idx];
+}
+
 const char *ctl_trust_origin(const struct ctl_trust *trust) {
     if (trust->source == CTL_TRUST_TEXT) {
         return "the one in the share's text";

@@ -24,9 +24,11 @@ static enum ctl_exit print_json(const struct ctl_anchor *anchor, const char *pat
     for (size_t i = 0; i < anchor->accepted.count; i++) {
         char text[ENTRY_TEXT_BYTES];
         const uint64_t until = anchor->until_unix_s[i];
+        char rule[CTL_RULE_TEXT_BYTES];
         json_t *entry =
-            json_pack("{s:s,s:o}", "measurement", entry_text(anchor->accepted.at[i], text), "until",
-                      until == 0 ? json_null() : ctl_json_u64(until));
+            json_pack("{s:s,s:o,s:s*}", "measurement", entry_text(anchor->accepted.at[i], text),
+                      "until", until == 0 ? json_null() : ctl_json_u64(until), "strict",
+                      anchor->rules[i] == NULL ? NULL : ctl_rule_text(anchor->rules[i], rule));
         if (json_array_append_new(entries, entry) != 0) {
             return ctl_json_print(NULL);
         }
@@ -52,6 +54,10 @@ static void print_anchor(const struct ctl_cluster *cluster, const struct ctl_anc
                    clock_text(anchor->until_unix_s[i], until));
         }
         printf("\n");
+        if (anchor->rules[i] != NULL) {
+            char rule[CTL_RULE_TEXT_BYTES];
+            printf("         strict %s\n", ctl_rule_text(anchor->rules[i], rule));
+        }
     }
     if (anchor->accepted.count == 0) {
         printf("%s\n", anchor->is_set ? "The anchor is empty, so no node is accepted."
@@ -96,10 +102,14 @@ static enum ctl_exit check_file(const struct ctl_options *o, const struct ctl_cl
 
 enum ctl_exit ctl_anchor_command(const struct ctl_options *o) {
     const struct ctl_cluster cluster = ctl_cluster_of_options(o);
-    struct ctl_anchor_change change = { 0 };
+    struct ctl_anchor_change change = { .strict = o->strict };
     struct ctl_anchor anchor = { 0 };
     char path[PATH_MAX];
     if (o->operand_count > 0 && !read_change(o, &change)) {
+        return CTL_USAGE;
+    }
+    if (o->strict.is_given && (change.kind != CTL_ANCHOR_ADD || change.measurements.count != 1)) {
+        ctl_complain("--strict describes one build, so it needs add with one MEASUREMENT.");
         return CTL_USAGE;
     }
     if (cluster.kms_app_id == 0) {

@@ -3,6 +3,11 @@
 #include "novakmsctl/commands/anchor/anchor_command.h"
 #include "novakmsctl/commands/groups.h"
 
+static const struct ctl_option_use anchor_options[] = {
+    { .name = "strict" },
+    { 0 },
+};
+
 static const struct ctl_command commands[] = {
     {
         .name = "anchor",
@@ -12,6 +17,7 @@ static const struct ctl_command commands[] = {
         .help = "Show or change the code that you accept for a cluster. Commands then ignore all "
                 "other nodes.",
         .example = "anchor add \"$MEASUREMENT\" --registry \"$REGISTRY\" --kms-app-id 49",
+        .options = anchor_options,
         .option_sets = CTL_NODE_OPTIONS | CTL_CLUSTER_OPTIONS,
         .run = ctl_anchor_command,
         .needs_anchors = ctl_always,

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "formats/approval_claim.h"
 #include "novakms/v1/approval.pb-c.h"
+#include "novakmsctl/commands/approve/strict.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/commands/recovery/share_file.h"
@@ -193,24 +194,28 @@ static json_t *list_json(const approval_list *list) {
 
 /* ---- Asking the nodes ---- */
 
-static bool is_usable(const struct ctl_node *node) {
+static bool is_usable(const struct ctl_options *o, const struct ctl_node *node) {
+    if (o->approve.void_through != 0) {
+        return ctl_strict_can_declare(node);
+    }
     return ctl_node_status(node) != NULL && ctl_node_status(node)->serving &&
            ctl_node_recovery(node) != NULL && ctl_node_recovery(node)->requires_approval;
 }
 
-static enum ctl_exit find_nodes(const struct ctl_options *o, struct ctl_nodes *nodes) {
-    enum ctl_exit code = ctl_recovery_ask(o, nodes);
+static enum ctl_exit find_nodes(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                const struct approval_claim *claim) {
+    CTL_TRY(ctl_recovery_ask(o, nodes));
+    if (claim->subject == APPROVAL_OF_FINAL_GENERATION) {
+        CTL_TRY(ctl_strict_check_final(o, nodes, claim->measurement));
+    }
     bool is_on = false;
-    for (size_t i = 0; i < nodes->count && code == CTL_DONE; i++) {
+    for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
-        if (is_usable(node)) {
+        if (is_usable(o, node)) {
             return CTL_DONE;
         }
         is_on = is_on ||
                 (ctl_node_recovery(node) != NULL && ctl_node_recovery(node)->requires_approval);
-    }
-    if (code != CTL_DONE) {
-        return code;
     }
     ctl_complain("%s", is_on ? "no node that requires approval is in service."
                              : "no node requires approval: their custodians' file has no line "
@@ -247,7 +252,8 @@ static enum ctl_exit list_approvals(const struct ctl_options *o, struct ctl_node
     const approval_list *list = NULL;
     char hash[HASH_TEXT_BYTES];
     for (size_t i = 0; i < nodes->count && list == NULL; i++) {
-        list = is_usable(&nodes->at[i]) ? ask_list(nodes, &nodes->at[i], &answer, &cluster) : NULL;
+        list =
+            is_usable(o, &nodes->at[i]) ? ask_list(nodes, &nodes->at[i], &answer, &cluster) : NULL;
     }
     if (list == NULL) {
         return ctl_answer_report(&answer);
@@ -330,12 +336,18 @@ static enum ctl_exit read_claim(const struct ctl_options *o, struct decision *d)
     }
     uint64_t ttl_ms = o->ttl_ms != 0 ? o->ttl_ms : TTL_DEFAULT_MS;
     d->claim.until_unix_s = o->approve.withdraw ? 0 : (clock_unix_ms() + ttl_ms) / 1000;
+    d->claim.last_voided_entry = (uint32_t)o->approve.void_through;
     if (o->text == NULL) {
         return CTL_DONE;
     }
     if (!ctl_share_file_read(o->text, &file, &why)) {
         ctl_complain("%s: %s.", o->text, why.text);
         return CTL_USAGE;
+    }
+    const struct custody_share share = ctl_share_describe(&file.fields, &file.lineage);
+    if (o->approve.void_through != 0 && custody_replaces(&share, d->claim.measurement)) {
+        ctl_warn("warning: your share is of a later generation. If that rotation was completed, "
+                 "submit the share instead: this declaration would void its keys.");
     }
     d->has_cluster = true;
     d->claim.chain_id = file.fields.chain_id;
@@ -353,6 +365,13 @@ static void describe(FILE *out, const struct decision *d, const approval_list *l
     print_waiting(out, list, measurement);
     (void)fprintf(out, "%-12s %s\nuntil        %s\n", wording[d->claim.subject].label,
                   hash_text(measurement, hash), time_text(d->claim.until_unix_s, until));
+    if (d->claim.last_voided_entry != 0) {
+        (void)fprintf(out, "voids        its successors up to entry %" PRIu32 "\n",
+                      d->claim.last_voided_entry);
+    } else if (d->options->strict.rule != NULL) {
+        char rule[CTL_RULE_TEXT_BYTES];
+        (void)fprintf(out, "strict       %s\n", ctl_rule_text(d->options->strict.rule, rule));
+    }
 }
 
 static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
@@ -444,6 +463,7 @@ static bool submit(struct decision *d, struct ctl_node *node, char *recipient) {
     };
     *fields[d->claim.subject] = (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
     decision.until_unix_s = d->claim.until_unix_s;
+    decision.last_voided_entry = d->claim.last_voided_entry;
     ask.decision = &decision;
     ctl_node_call_approval(d->nodes, node, &ask.base, &asked);
     const Novakms__V1__GetApprovalChallengeResponse *challenge = (const void *)asked.message;
@@ -523,8 +543,8 @@ static enum ctl_exit decide(struct decision *d) {
     for (size_t i = 0; i < d->nodes->count; i++) {
         struct ctl_node *node = &d->nodes->at[i];
         const Novakms__V1__Custodian *custodian = ctl_recovery_find(node, d->key);
-        if (!is_usable(node) || custodian == NULL) {
-            refusing = is_usable(node) ? node : refusing;
+        if (!is_usable(d->options, node) || custodian == NULL) {
+            refusing = is_usable(d->options, node) ? node : refusing;
             continue;
         }
         is_custodian = true;
@@ -574,6 +594,7 @@ static bool change_anchor(const struct decision *d) {
         .kind = d->options->approve.withdraw ? CTL_ANCHOR_WITHDRAW : CTL_ANCHOR_APPROVE,
         .measurements.count = 1,
         .until_unix_s = d->claim.until_unix_s,
+        .strict = d->options->strict,
     };
     memcpy(change.measurements.at[0], d->claim.measurement, HASH_BYTES);
     return !trust->anchor.is_set ||
@@ -581,7 +602,10 @@ static bool change_anchor(const struct decision *d) {
 }
 
 static enum ctl_exit find_and_decide(struct decision *d) {
-    CTL_TRY(find_nodes(d->options, d->nodes));
+    CTL_TRY(find_nodes(d->options, d->nodes, &d->claim));
+    if (!d->options->approve.withdraw) {
+        CTL_TRY(ctl_strict_check_code(d->options, d->nodes, d->claim.measurement));
+    }
     return decide(d);
 }
 
@@ -596,10 +620,10 @@ static enum ctl_exit approve(struct decision *d) {
 
 /* Nodes that the anchor excludes get nothing, and the anchor stays as it is. */
 static enum ctl_exit accept_on_each(struct decision *d) {
-    CTL_TRY(find_nodes(d->options, d->nodes));
+    CTL_TRY(find_nodes(d->options, d->nodes, &d->claim));
     for (size_t i = 0; i < d->nodes->count; i++) {
         const struct ctl_node *node = &d->nodes->at[i];
-        if (node->standing != CTL_NODE_IGNORED && !is_usable(node)) {
+        if (node->standing != CTL_NODE_IGNORED && !is_usable(d->options, node)) {
             ctl_warn("warning: %s cannot record the %s now.", node->server,
                      wording[d->claim.subject].noun);
         }
@@ -619,7 +643,7 @@ static enum ctl_exit withdraw(struct decision *d) {
         struct ctl_node *node = &d->nodes->at[i];
         if (node->standing == CTL_NODE_IGNORED) {
             withdraw_at_ignored(d, node);
-        } else if (!is_usable(node)) {
+        } else if (!is_usable(d->options, node)) {
             ctl_warn("warning: %s cannot record the withdrawal now.", node->server);
         }
     }
@@ -649,7 +673,7 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
     }
     CTL_TRY(ctl_trust_decide(o));
     if (!is_decision) {
-        CTL_TRY(find_nodes(o, nodes));
+        CTL_TRY(find_nodes(o, nodes, &d.claim));
         return list_approvals(o, nodes);
     }
     ctl_trust_warn(o);

@@ -51,6 +51,7 @@ enum ctl_exit ctl_approve_and_sync(const struct ctl_options *o, struct ctl_nodes
     CTL_TRY(ctl_finish(CTL_DONE));
     a->options = *o;
     a->options.text = NULL;
+    a->options.strict = (struct ctl_strict){ 0 }; /* It does not describe the old nodes. */
     a->options.custodian.waits = true;
     return ctl_custodian_sync(&a->options, nodes);
 }

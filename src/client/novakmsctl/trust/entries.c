@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a node's KMSGenerations contract (entries.h). */
+#include "novakmsctl/trust/entries.h"
+
+#include <string.h>
+
+#include "novakmsctl/common/chain.h"
+#include "novakmsctl/trust/anchor.h"
+#include "registry/chain_generations.h"
+
+RC ctl_entries_read(const struct ctl_options *o, const struct ctl_node *node,
+                    const struct generation_list **out, struct status *why) {
+    static struct chain_generations seen;
+    const rotation_view *view = ctl_node_rotation(node);
+    const struct ctl_cluster cluster = ctl_cluster_of_options(o);
+    memset(&seen, 0, sizeof(seen));
+    seen.has_confirmed = true; /* Only the head matters. */
+    *out = &seen.latest;
+    if (view == NULL || view->kms_registry.len != WALLET_BYTES) {
+        return FAIL(why, UNAVAILABLE, "the node has not reported its generations");
+    }
+    if (view->generations_contract.len == 0) {
+        return OK;
+    }
+    struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
+                                      .chain_id = cluster.chain_id,
+                                      .nova_app_registry = cluster.app_registry,
+                                      .kms_app_id = cluster.kms_app_id,
+                                      .timeout_ms = o->where.timeout_ms };
+    memcpy(cfg.kms_registry.bytes, view->kms_registry.data, WALLET_BYTES);
+    memcpy(cfg.kms_generations.bytes, view->generations_contract.data, WALLET_BYTES);
+    AUTO(chain_close) struct chain *chain = NULL;
+    struct rc rc = ctl_chain_open(&chain, &cfg, why);
+    if (rc.err == E_OK) {
+        rc = chain_read_generations(chain, &seen, why);
+    }
+    if (rc.err != E_OK) {
+        status_complete(why, rc);
+    }
+    return rc;
+}
