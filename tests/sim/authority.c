@@ -53,6 +53,20 @@ struct authority_secret *authority_find(struct authority_world *w, const uint8_t
     return NULL;
 }
 
+void authority_retire_parent(struct authority_world *w, struct authority_secret *s) {
+    s->root->latest = s;
+    s->parent->leaks_at_ms = w->now_ms + AUTHORITY_FRESH_MS;
+}
+
+bool authority_is_lost(const struct authority_world *w, const struct authority_secret *s) {
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        if (authority_is_genuine(&w->nodes[i]) && authority_holds(&w->nodes[i], s)) {
+            return false;
+        }
+    }
+    return s->parent != NULL && (uint32_t)__builtin_popcount(s->fetched) < AUTHORITY_THRESHOLD;
+}
+
 static uint32_t count_running(const struct authority_world *w, bool is_genuine) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < w->node_count; i++) {
@@ -76,6 +90,7 @@ struct authority_node *authority_start(struct authority_world *w, uint8_t code,
     (void)snprintf(n->url, sizeof(n->url), "n%u", n->idx);
     n->code = (uint8_t)(code + (pin == NULL ? 0 : pin->id));
     n->pin = pin;
+    n->contracts = (struct adoption_cluster){ 1, 1, { { 1 } }, { { 2 } }, { { 3 } } };
     n->is_up = true;
     n->is_listed = true;
     if (authority_is_genuine(n)) {
@@ -172,12 +187,19 @@ static const struct move {
     { authority_forge_file, 2, 0, true },
     { authority_submit_anonymously, 3, 0, true },
     { authority_forge_ciphertext, 2, 0, true },
+    /* The basic moves end here. */
+    { authority_block_read, 2, 1, true },
+    { authority_lie, 6, 0, true },
+    { authority_abandon_any, 2, 1, true },
+    { authority_append_late, 2, 1, true },
+    { authority_start_elsewhere, 1, 0, true },
 };
 #define MOVE_COUNT (sizeof(moves) / sizeof(moves[0]))
+#define BASIC_MOVE_COUNT (MOVE_COUNT - 5)
 
 static void draw_weights(struct authority_world *w, uint32_t weights[static MOVE_COUNT]) {
     static const uint32_t factors[] = { 0, 1, 1, 1, 4 };
-    for (size_t i = 0; i < MOVE_COUNT; i++) {
+    for (size_t i = 0; i < (w->has_all_moves ? MOVE_COUNT : BASIC_MOVE_COUNT); i++) {
         const uint32_t weight =
             w->requires_approval ? moves[i].weight : moves[i].weight_without_approval;
         weights[i] = weight * factors[rng_below(&w->rng, 5)];
@@ -217,13 +239,14 @@ static void run_timer(struct authority_world *w) {
 
 void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     struct authority_world *w = calloc(1, sizeof(*w));
-    uint32_t weights[MOVE_COUNT];
+    uint32_t weights[MOVE_COUNT] = { 0 };
     ASSERT(w != NULL);
     w->seed = seed;
     w->trace = trace;
     w->rng.state = rng_mix(seed + 2);
     w->now_ms = 100 * AUTHORITY_ROUND_MS;
     w->requires_approval = !rng_once_in(&w->rng, 5);
+    w->has_all_moves = seed % 2 == 1;
     w->loss_percent = rng_once_in(&w->rng, 3) ? 30 : 0;
     w->tools = (enum authority_tools)rng_below(&w->rng, AUTHORITY_TOOLS_0_3 + 1);
     draw_weights(w, weights);

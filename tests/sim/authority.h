@@ -4,6 +4,7 @@
  * code of bootstrap, replica, voters, store, rotation, approval and adoption, and call each other synchronously. */
 #pragma once
 
+#include "adoption/cluster.h"
 #include "adoption/generation.h"
 #include "approval/member.h"
 #include "bootstrap/bootstrap.h"
@@ -101,6 +102,21 @@ enum authority_tools {
     AUTHORITY_TOOLS_0_3, /* It also ignores the node's branch. */
 };
 
+/* A node's reads of the chain. */
+enum authority_read {
+    AUTHORITY_READ_NONE,
+    AUTHORITY_READ_GENERATIONS,
+    AUTHORITY_READ_HASH,
+    AUTHORITY_READ_MEMBERSHIP,
+    AUTHORITY_READ_MEMBERS,
+};
+
+/* What a lying chain server says about KMSGenerations. */
+struct authority_lie {
+    uint32_t entry_count_max;
+    uint32_t replaced; /* The number of an entry that it replaces with a meaningless one, or 0. */
+};
+
 /* An instance in the registry: a genuine node, or a program of the attacker. */
 struct authority_node {
     struct authority_world *world;
@@ -111,13 +127,16 @@ struct authority_node {
     const struct authority_secret *pin;
     bool is_up;
     bool is_listed;
-    bool side;                 /* Of a partition. */
-    bool is_alone;             /* It reaches neither side, until it is moved to one. */
-    bool is_blind;             /* It cannot read the chain. */
-    bool is_generations_blind; /* Only its reads of KMSGenerations fail. */
+    bool side;                        /* Of a partition. */
+    bool is_alone;                    /* It reaches neither side, until it is moved to one. */
+    bool is_blind;                    /* It cannot read the chain. */
+    enum authority_read blocked_read; /* Only this one fails. */
+    bool has_lying_server;
+    struct adoption_cluster contracts; /* What its messages name. */
 
     /* An attacker's instance. */
     struct authority_secret *claimed;
+    bool has_other_contracts;
     uint64_t entitled; /* A bit for each generation under which its code was really approved. */
 
     /* A genuine node. */
@@ -139,6 +158,7 @@ struct authority_node {
     const char *taint; /* What it has accepted from the attacker, or NULL. */
     bool was_serving;
     bool was_deceived;
+    bool was_lied_to;
 };
 
 struct authority_world {
@@ -148,6 +168,7 @@ struct authority_world {
     struct tallies tallies;
     uint64_t now_ms;
     bool requires_approval;
+    bool has_all_moves; /* Otherwise only the basic ones, which then combine more often. */
     bool is_healing;
     uint32_t loss_percent; /* Of the polls and pulls in a round. */
 
@@ -158,6 +179,7 @@ struct authority_world {
     struct authority_secret *cluster; /* The first genuine root that has served. */
     struct authority_secret *hash;    /* In KMSRegistry; NULL: zero. */
     struct generation_list chain;     /* KMSGenerations. */
+    struct authority_lie lie;
     struct authority_decision decisions[AUTHORITY_DECISION_COUNT_MAX];
     uint32_t decision_count;
     struct authority_file files[AUTHORITY_FILE_COUNT_MAX];
@@ -166,6 +188,7 @@ struct authority_world {
     struct authority_submission delayed[AUTHORITY_CUSTODIAN_COUNT];
 
     /* Too large for the stack. */
+    struct generation_list false_chain;
     struct rotation_report offer;
     struct rotation_report report;
     struct approval_gift gift;
@@ -185,6 +208,10 @@ void authority_round(struct authority_world *w);
 struct authority_secret *authority_draw_secret(struct authority_world *w);
 /* Returns the secret with that hash, or NULL. */
 struct authority_secret *authority_find(struct authority_world *w, const uint8_t *hash);
+/* Makes the genuine secret the cluster's latest generation. The attacker will learn its parent. */
+void authority_retire_parent(struct authority_world *w, struct authority_secret *s);
+/* Returns true if nobody can complete the rotation to this secret: no node holds it, and too few shares exist. */
+bool authority_is_lost(const struct authority_world *w, const struct authority_secret *s);
 /* Lists and starts an instance. Returns NULL if there are too many. */
 struct authority_node *authority_start(struct authority_world *w, uint8_t code,
                                        const struct authority_secret *pin);
@@ -322,6 +349,13 @@ void authority_clean_folders(struct authority_world *w);
 void authority_partition(struct authority_node *n);
 void authority_reconnect(struct authority_node *n);
 void authority_blind(struct authority_node *n);
+void authority_block_read(struct authority_node *n);
+void authority_lie(struct authority_node *n);
+/* Lets the node read the true chain again. */
+void authority_unblock(struct authority_node *n);
+void authority_abandon_any(struct authority_node *n);
+void authority_append_late(struct authority_node *n);
+void authority_start_elsewhere(struct authority_node *n);
 void authority_stop(struct authority_node *n);
 void authority_unlist(struct authority_node *n);
 void authority_relist(struct authority_node *n);

@@ -47,12 +47,17 @@ void authority_partition(struct authority_node *n) {
     authority_note(n, TALLY_AUTHORITY_PARTITION, n->side);
 }
 
+void authority_unblock(struct authority_node *n) {
+    n->is_blind = false;
+    n->blocked_read = AUTHORITY_READ_NONE;
+    n->has_lying_server = false;
+}
+
 void authority_reconnect(struct authority_node *n) {
     for (uint32_t i = 0; i < n->world->node_count; i++) {
         struct authority_node *other = &n->world->nodes[i];
         other->side = false;
-        other->is_blind = false;
-        other->is_generations_blind = false;
+        authority_unblock(other);
     }
     authority_note(n, TALLY_AUTHORITY_RECONNECTED, 0);
 }
@@ -60,8 +65,23 @@ void authority_reconnect(struct authority_node *n) {
 void authority_blind(struct authority_node *n) {
     const uint32_t kind = rng_below(&n->world->rng, 3);
     n->is_blind = kind == 1;
-    n->is_generations_blind = kind == 2;
+    n->blocked_read = kind == 2 ? AUTHORITY_READ_GENERATIONS : AUTHORITY_READ_NONE;
     authority_note(n, TALLY_AUTHORITY_BLINDED, kind);
+}
+
+void authority_block_read(struct authority_node *n) {
+    n->blocked_read = (enum authority_read)rng_below(&n->world->rng, AUTHORITY_READ_MEMBERS + 1);
+    authority_note(n, TALLY_AUTHORITY_READ_BLOCKED, n->blocked_read);
+}
+
+/* The lying chain server now leaves out the last entries, or replaces one. The node may begin to use it. */
+void authority_lie(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    const uint32_t idx = w->chain.count == 0 ? 0 : rng_below(&w->rng, (uint32_t)w->chain.count);
+    w->lie = rng_once_in(&w->rng, 3) ? (struct authority_lie){ idx, 0 }
+                                     : (struct authority_lie){ GENERATION_MAX, idx + 1 };
+    n->has_lying_server = n->has_lying_server || rng_once_in(&w->rng, 4);
+    authority_note(n, TALLY_AUTHORITY_LIED, w->lie.replaced);
 }
 
 /* Stops all nodes on this node's side of the partition, or on the other. */
@@ -136,6 +156,30 @@ void authority_impersonate(struct authority_node *n) {
     }
 }
 
+/* Runs a build that custodians may approve, because it differs only in an id or an address. */
+void authority_start_elsewhere(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    struct authority_node *other =
+        w->cluster == NULL ? NULL : authority_start(w, AUTHORITY_CODE_OTHER, NULL);
+    if (other == NULL) {
+        return;
+    }
+    const struct adoption_cluster own = other->contracts;
+    /* The last two are older builds, which name only KMSGenerations or nothing. */
+    struct adoption_cluster builds[] = { own,  own, own, own, own, { .kms_generations = { { 4 } } },
+                                         { 0 } };
+    builds[0].chain_id++;
+    builds[1].kms_app_id++;
+    builds[2].app_registry.bytes[1]++;
+    builds[3].kms_registry.bytes[1]++;
+    builds[4].kms_generations.bytes[1]++;
+    const uint32_t kind = rng_below(&w->rng, sizeof(builds) / sizeof(builds[0]));
+    other->contracts = builds[kind];
+    other->has_other_contracts = true;
+    other->claimed = w->cluster;
+    authority_note(other, TALLY_AUTHORITY_OTHER_CONTRACTS, kind);
+}
+
 static void forge_state(const struct authority_node *victim, struct replica_state *out) {
     struct rng *rng = &victim->world->rng;
     const struct voter voter = voter_of(&victim->wallet, store_writer(victim->store));
@@ -172,6 +216,10 @@ void authority_forge_report(const struct authority_node *attacker, struct rotati
         memmove(&out->held[1], &out->held[0], out->held_count++ * sizeof(out->held[0]));
         out->held[0] =
             (struct rotation_held){ .entry = s->entry, .is_used = is_ready, .is_ready = is_ready };
+        if (attacker->world->has_all_moves && !is_ready) {
+            out->held[0].is_ready = rng_once_in(rng, 2);
+            out->held[0].is_abandoned = rng_once_in(rng, 2);
+        }
     }
 }
 
@@ -259,6 +307,31 @@ void authority_append_own(struct authority_node *n) {
     }
     w->chain.at[w->chain.count++] = entry;
     authority_note(n, TALLY_AUTHORITY_APPENDED_OWN, s == NULL ? 0 : s->id);
+}
+
+/* A node that is behind also accepts this for a generation that others use. */
+void authority_abandon_any(struct authority_node *n) {
+    struct rotation *r = n->root == NULL ? NULL : n->rotations[n->root->id];
+    struct status why;
+    for (size_t i = 0; r != NULL && i < r->own.held_count; i++) {
+        const struct generation_entry *entry = &r->own.held[i].entry;
+        if (rng_once_in(&n->world->rng, 2) && rotation_abandon(r, entry->hash, &why).err == E_OK) {
+            authority_note(n, TALLY_AUTHORITY_ABANDONED_ANY, entry->number);
+        }
+    }
+}
+
+/* Appends the oldest entry that nodes have prepared for the next number. It may be abandoned, not ready, or lost. */
+void authority_append_late(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    for (uint32_t id = 1; id <= w->secret_count; id++) {
+        const struct authority_secret *s = &w->secrets[id];
+        if (s->entry.number == w->chain.count + 1 && s->parent == s->root->latest) {
+            w->chain.at[w->chain.count++] = s->entry;
+            authority_note(n, TALLY_AUTHORITY_APPENDED_LATE, id);
+            return;
+        }
+    }
 }
 
 /* Leaves space for at most two entries. The entries have no secrets, and a few name a real parent. */

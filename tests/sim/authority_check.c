@@ -84,6 +84,11 @@ static void check_node(struct authority_node *n) {
     if (n->was_deceived && !authority_is_leaked(w, latest) && authority_uses(n, latest)) {
         authority_fail(n, "was deceived, and uses the cluster's newest generation");
     }
+    /* The attacker knows its ancestors, and can supply whichever the node lacks. */
+    if (authority_newest(n)->is_foreign && !authority_is_leaked(w, latest) &&
+        rotation_report_holds(&n->rotations[n->root->id]->own, latest->entry.hash) != NULL) {
+        authority_fail(n, "has carried the cluster's newest generation to the attacker's branch");
+    }
     /* A node that has no secret generation cannot tell the cluster from the attacker. */
     if (n->taint != NULL && (has_secret_pin || !authority_is_leaked(w, authority_newest(n)))) {
         authority_fail(n, n->taint);
@@ -93,7 +98,20 @@ static void check_node(struct authority_node *n) {
     }
 }
 
+/* An entry that the attacker has appended early or late is a real rotation once its shares exist. */
+static void follow_chain(struct authority_world *w) {
+    for (uint32_t id = 1; id <= w->secret_count; id++) {
+        struct authority_secret *s = &w->secrets[id];
+        if (!s->is_foreign && s->parent == s->root->latest && s->entry.number <= w->chain.count &&
+            generation_entry_equal(&w->chain.at[s->entry.number - 1], &s->entry) &&
+            (uint32_t)__builtin_popcount(s->fetched) >= AUTHORITY_THRESHOLD) {
+            authority_retire_parent(w, s);
+        }
+    }
+}
+
 void authority_check(struct authority_world *w) {
+    follow_chain(w);
     for (uint32_t i = 0; i < w->node_count; i++) {
         const struct authority_secret *root = w->nodes[i].root;
         /* Without approval, the attacker of this scenario uses no retired generation. */

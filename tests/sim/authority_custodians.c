@@ -51,8 +51,10 @@ static const struct custody_share *last_on_chain(const struct custody_folder *fo
 
 void authority_clean_folders(struct authority_world *w) {
     for (uint32_t id = 1; id <= w->secret_count; id++) {
-        for (uint32_t i = 0; i < AUTHORITY_CUSTODIAN_COUNT && w->secrets[id].is_foreign; i++) {
-            w->folders[i] &= ~bit_of(&w->secrets[id]);
+        const struct authority_secret *s = &w->secrets[id];
+        const bool is_wrong = s->is_foreign || authority_is_lost(w, s);
+        for (uint32_t i = 0; i < AUTHORITY_CUSTODIAN_COUNT && is_wrong; i++) {
+            w->folders[i] &= ~bit_of(s);
         }
     }
 }

@@ -64,9 +64,32 @@ void authority_standing(const struct authority_node *n, const struct authority_s
     }
 }
 
+static bool can_read(const struct authority_node *n, enum authority_read read) {
+    return !n->is_blind && n->blocked_read != read;
+}
+
+/* The read is too old to give authority. With a recent one, a forger of the chain could also plant records. */
+static void read_lie(struct authority_node *n, struct rotation *r) {
+    const struct authority_lie *lie = &n->world->lie;
+    struct generation_list *chain = &n->world->false_chain;
+    *chain = n->world->chain;
+    chain->count = chain->count < lie->entry_count_max ? chain->count : lie->entry_count_max;
+    if (lie->replaced != 0) {
+        chain->at[lie->replaced - 1] =
+            (struct generation_entry){ .number = lie->replaced, .hash = { 1 } };
+    }
+    rotation_note_chain(r, chain);
+    r->fresh_until_ms = 0;
+    n->was_lied_to = true;
+}
+
 static bool read_generations(struct authority_node *n, const struct authority_secret *root) {
     struct rotation *r = authority_rotation(n, root);
-    if (!n->is_blind && !n->is_generations_blind) {
+    if (n->has_lying_server) {
+        read_lie(n, r);
+        return true;
+    }
+    if (can_read(n, AUTHORITY_READ_GENERATIONS)) {
         rotation_note_chain(r, &n->world->chain);
         r->fresh_until_ms = n->world->now_ms + AUTHORITY_FRESH_MS;
     }
@@ -305,12 +328,12 @@ static bool run_task(struct authority_node *n, const struct bootstrap_action *ac
             .other_count = (uint32_t)__builtin_popcount(n->members),
             .as_of_mono_ms = w->now_ms,
         };
-        return !n->is_blind;
+        return can_read(n, AUTHORITY_READ_MEMBERSHIP);
     case BOOTSTRAP_HASH:
         event->result.hashes =
             (struct bootstrap_hashes){ hash_of(w->hash), hash_of(w->hash), w->now_ms };
         /* rotator_confirm_root: only a node that uses the root may rely on an old read. */
-        return !n->is_blind &&
+        return can_read(n, AUTHORITY_READ_HASH) &&
                (w->hash == NULL || (w->hash == n->root ? n->rotations[n->root->id]->has_chain
                                                        : read_generations(n, w->hash)));
     case BOOTSTRAP_PEERS:
@@ -398,7 +421,7 @@ static void drive(struct authority_node *n) {
 
 void authority_tick(struct authority_node *n) {
     struct authority_world *w = n->world;
-    if (!n->is_blind) {
+    if (can_read(n, AUTHORITY_READ_MEMBERS)) {
         read_members(n);
     }
     if (n->root != NULL) {
@@ -410,7 +433,7 @@ void authority_tick(struct authority_node *n) {
     }
     n->root->was_confirmed = n->root->was_confirmed || n->bootstrap.was_set;
     follow_members(n);
-    if (!n->is_blind) {
+    if (can_read(n, AUTHORITY_READ_MEMBERS)) {
         authority_review(n);
     }
     if (w->cluster == NULL && !n->root->is_foreign && authority_serves_data(n)) {

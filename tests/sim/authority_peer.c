@@ -11,9 +11,15 @@
 #define WAIT_STEP_MS 50u
 #define WAIT_STEP_COUNT 4u
 
+/* peer_cluster_fault, on AppRegistry. */
+static bool is_excluded(const struct authority_node *n, const struct authority_node *other) {
+    return !authority_is_genuine(other) &&
+           adoption_cluster_fault(&n->contracts, &other->contracts, true) != NULL;
+}
+
 bool authority_reaches(const struct authority_node *n, const struct authority_node *other) {
     /* The hosts let the attacker's instances through every partition. */
-    return other->is_up && (n->members >> other->idx & 1U) != 0 &&
+    return other->is_up && (n->members >> other->idx & 1U) != 0 && !is_excluded(n, other) &&
            ((n->side == other->side && !n->is_alone && !other->is_alone) ||
             !authority_is_genuine(other));
 }
@@ -89,8 +95,8 @@ static bool may_hand_over(struct authority_node *giver, struct authority_node *n
         .is_same_version = authority_is_same_version(giver, n),
         .names_root = find_held(giver, s, root) != NULL,
     };
-    return n->is_listed && !giver->is_blind && (root == NULL || shares_branch(giver, n)) &&
-           authority_may_give(giver, n, s) &&
+    return n->is_listed && !giver->is_blind && !is_excluded(giver, n) &&
+           (root == NULL || shares_branch(giver, n)) && authority_may_give(giver, n, s) &&
            (held == NULL || adoption_hand_over_fault(&request) == NULL);
 }
 
@@ -111,6 +117,9 @@ bool authority_fetch(struct authority_node *n, struct authority_node *giver,
         write_gift(giver, s, gift);
     } else {
         return false;
+    }
+    if (n->has_other_contracts) {
+        authority_fail(giver, "has given a secret to a build for other contracts");
     }
     memcpy(gift->hash, s->entry.hash, sizeof(gift->hash));
     memcpy(gift->root, master->entry.hash, sizeof(gift->root));

@@ -53,8 +53,7 @@ void authority_rotate_master(struct authority_node *n) {
         authority_sync(n);
     } else if (!s->is_foreign && s->entry.number == w->chain.count + 1) {
         w->chain.at[w->chain.count++] = s->entry;
-        n->root->latest = s;
-        s->parent->leaks_at_ms = w->now_ms + AUTHORITY_FRESH_MS;
+        authority_retire_parent(w, s);
         authority_note(n, TALLY_AUTHORITY_APPENDED, s->id);
     }
 }
@@ -64,7 +63,8 @@ void authority_skip_foreign(struct authority_node *n) {
     for (uint32_t number = 1; r != NULL && number <= r->chain.count; number++) {
         const struct authority_secret *s = authority_find(n->world, r->chain.at[number - 1].hash);
         struct status why;
-        if (rotation_is_missing(r, number) && (s == NULL || s->is_foreign)) {
+        if (rotation_is_missing(r, number) &&
+            (s == NULL || s->is_foreign || authority_is_lost(n->world, s))) {
             ASSERT(rotation_skip(r, number, r->chain.at[number - 1].hash, &why).err == E_OK);
             authority_note(n, TALLY_AUTHORITY_SKIPPED, number);
         }
@@ -185,8 +185,7 @@ static struct authority_node *stop_strays(struct authority_world *w) {
         n->is_listed = n->is_up;
         n->side = false;
         n->is_alone = false;
-        n->is_blind = false;
-        n->is_generations_blind = false;
+        authority_unblock(n);
     }
     return best != NULL ? best
                         : authority_start(w, AUTHORITY_CODE_GENUINE,

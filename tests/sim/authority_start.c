@@ -63,6 +63,16 @@ static void deceive_joiner(struct authority_world *w) {
     }
 }
 
+/* A joiner's chain server shows no entry yet. */
+static void delay_joiner(struct authority_world *w) {
+    struct authority_node *n = authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
+    if (n != NULL) {
+        n->has_lying_server = true;
+        await_ready(n);
+        authority_note(n, TALLY_AUTHORITY_LIED, 0);
+    }
+}
+
 /* Both sides of a partition have been shown a registry without the other. */
 static void split_voters(struct authority_world *w) {
     for (uint32_t i = 0; i < w->node_count; i += 2) {
@@ -102,12 +112,21 @@ void authority_start_deep(struct authority_world *w) {
         admit_other_code(w);
     }
     if (w->node_count > 1 && rng_once_in(&w->rng, 4)) {
-        w->nodes[1].is_generations_blind = true; /* It will miss a rotation. */
+        w->nodes[1].blocked_read = AUTHORITY_READ_GENERATIONS; /* It will miss a rotation. */
     }
     if (!rng_once_in(&w->rng, 4)) {
         retire(w->nodes);
     }
+    if (w->has_all_moves && rng_once_in(&w->rng, 2)) {
+        retire(w->nodes);
+    }
     if (authority_is_leaked(w, w->cluster) && !rng_once_in(&w->rng, 3)) {
         deceive_joiner(w);
+    }
+    if (w->has_all_moves && rng_once_in(&w->rng, 3)) {
+        authority_reconnect(w->nodes);
+    }
+    if (w->has_all_moves && rng_once_in(&w->rng, 2)) {
+        delay_joiner(w);
     }
 }

@@ -225,6 +225,11 @@
     X(AUTHORITY_PARTITION, "attack: node moved across the partition", 700)               \
     X(AUTHORITY_RECONNECTED, "attack: network healed", 600)                              \
     X(AUTHORITY_BLINDED, "attack: reads of the chain blocked", 600)                      \
+    X(AUTHORITY_READ_BLOCKED, "attack: one read blocked", 200)                           \
+    X(AUTHORITY_LIED, "attack: entries left out or replaced", 200)                       \
+    X(AUTHORITY_ABANDONED_ANY, "attack: generation abandoned", 60)                       \
+    X(AUTHORITY_APPENDED_LATE, "attack: prepared entry appended early or late", 100)     \
+    X(AUTHORITY_OTHER_CONTRACTS, "attack: build for other contracts started", 100)       \
     X(AUTHORITY_STOPPED, "attack: node stopped", 300)                                    \
     X(AUTHORITY_STARTED, "attack: genuine node started", 500)                            \
     X(AUTHORITY_UNLISTED, "attack: instance unlisted", 600)                              \
