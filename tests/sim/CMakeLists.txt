@@ -33,6 +33,7 @@ add_test(NAME sim/seeds COMMAND sim --seeds ${seeds} --jobs 2 --quiet)
 math(EXPR half_seeds "${seeds} / 2")
 add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${half_seeds} --jobs 1 --quiet)
 add_test(NAME sim/authority COMMAND sim --authority --seeds ${half_seeds} --jobs 2 --quiet)
+add_test(NAME sim/strict COMMAND sim --strict --seeds ${half_seeds} --jobs 2 --quiet)
 set_tests_properties(sim/seeds PROPERTIES TIMEOUT 600)
 
 # Each bugs/*.patch plants one bug in one file of the production code (or of what stands for the node

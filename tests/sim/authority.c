@@ -75,8 +75,7 @@ static uint32_t count_running(const struct authority_world *w, bool is_genuine) 
     return count;
 }
 
-struct authority_node *authority_start(struct authority_world *w, uint8_t code,
-                                       const struct authority_secret *pin) {
+struct authority_node *authority_start(struct authority_world *w, uint8_t code) {
     const bool is_full = w->node_count + RESERVE_COUNT >= AUTHORITY_INSTANCE_COUNT_MAX ||
                          count_running(w, code >= AUTHORITY_CODE_GENUINE) >= RUNNING_COUNT_MAX;
     if (w->is_healing ? w->node_count == AUTHORITY_INSTANCE_COUNT_MAX : is_full) {
@@ -88,8 +87,8 @@ struct authority_node *authority_start(struct authority_world *w, uint8_t code,
     n->wallet.bytes[0] = (uint8_t)rng_below(&w->rng, 256); /* The lowest wallet founds. */
     n->wallet.bytes[1] = (uint8_t)(n->idx + 1);
     (void)snprintf(n->url, sizeof(n->url), "n%u", n->idx);
-    n->code = (uint8_t)(code + (pin == NULL ? 0 : pin->id));
-    n->pin = pin;
+    n->code = code;
+    n->build = w->builds[code];
     n->contracts = (struct adoption_cluster){ 1, 1, { { 1 } }, { { 2 } }, { { 3 } } };
     n->is_up = true;
     n->is_listed = true;
@@ -209,7 +208,7 @@ static void draw_weights(struct authority_world *w, uint32_t weights[static MOVE
 static void step(struct authority_world *w, const uint32_t *weights, bool is_attacked) {
     struct authority_node *n = authority_pick(w, true);
     if (n == NULL) {
-        (void)authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
+        (void)authority_start(w, AUTHORITY_CODE_GENUINE);
         return;
     }
     uint32_t sum = 0;
@@ -237,7 +236,7 @@ static void run_timer(struct authority_world *w) {
     }
 }
 
-void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
+static void run_history(uint64_t seed, bool is_strict, FILE *trace, struct tallies *sum) {
     struct authority_world *w = calloc(1, sizeof(*w));
     uint32_t weights[MOVE_COUNT] = { 0 };
     ASSERT(w != NULL);
@@ -245,13 +244,15 @@ void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     w->trace = trace;
     w->rng.state = rng_mix(seed + 2);
     w->now_ms = 100 * AUTHORITY_ROUND_MS;
-    w->requires_approval = !rng_once_in(&w->rng, 5);
-    w->has_all_moves = seed % 2 == 1;
+    w->is_strict = is_strict;
+    w->builds[AUTHORITY_CODE_GENUINE].is_strict = is_strict && !rng_once_in(&w->rng, 5);
+    w->requires_approval = is_strict || !rng_once_in(&w->rng, 5);
+    w->has_all_moves = is_strict || seed % 2 == 1;
     w->loss_percent = rng_once_in(&w->rng, 3) ? 30 : 0;
     w->tools = (enum authority_tools)rng_below(&w->rng, AUTHORITY_TOOLS_0_3 + 1);
     draw_weights(w, weights);
     for (uint32_t left = w->requires_approval ? 1 + rng_below(&w->rng, 4) : 3; left > 0; left--) {
-        (void)authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
+        (void)authority_start(w, AUTHORITY_CODE_GENUINE);
     }
     if (!w->requires_approval) {
         authority_note(w->nodes, TALLY_AUTHORITY_WITHOUT_APPROVAL, 0);
@@ -275,4 +276,12 @@ void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     }
     tally_add_seed(sum, &w->tallies, rng_mix(w->rng.state));
     free(w);
+}
+
+void authority_run(uint64_t seed, FILE *trace, struct tallies *sum) {
+    run_history(seed, false, trace, sum);
+}
+
+void authority_run_strict(uint64_t seed, FILE *trace, struct tallies *sum) {
+    run_history(seed, true, trace, sum);
 }

@@ -30,7 +30,7 @@
 /* An unlisted voter counts as gone after this time. */
 #define AUTHORITY_LEAVE_MS (AUTHORITY_TTL_MS + AUTHORITY_ROUND_MS)
 
-/* What attestation proves. A pin is part of the build, so a genuine build's code is GENUINE plus its pin's id. */
+/* What attestation proves. GENUINE is the cluster's first build, and later builds have the next codes. */
 enum authority_code { AUTHORITY_CODE_NONE, AUTHORITY_CODE_OTHER, AUTHORITY_CODE_GENUINE };
 
 /* A secret that exists somewhere, with what the checks know about it. */
@@ -52,6 +52,13 @@ struct authority_secret {
         uint64_t lineage;
         bool has_loss;
     } versions[AUTHORITY_VERSION_MAX + 1], disables[AUTHORITY_VERSION_MAX + 1];
+};
+
+/* What a genuine build says about generations. */
+struct authority_build {
+    const struct authority_secret *pin;
+    bool is_strict;
+    uint32_t reviewed;
 };
 
 /* The record of the one named key. */
@@ -124,7 +131,7 @@ struct authority_node {
     struct wallet wallet;
     char url[16];
     uint8_t code;
-    const struct authority_secret *pin;
+    struct authority_build build;
     bool is_up;
     bool is_listed;
     bool side;                        /* Of a partition. */
@@ -168,12 +175,14 @@ struct authority_world {
     struct tallies tallies;
     uint64_t now_ms;
     bool requires_approval;
+    bool is_strict;     /* New builds are. */
     bool has_all_moves; /* Otherwise only the basic ones, which then combine more often. */
     bool is_healing;
     uint32_t loss_percent; /* Of the polls and pulls in a round. */
 
     struct authority_node nodes[AUTHORITY_INSTANCE_COUNT_MAX];
     uint32_t node_count;
+    struct authority_build builds[UINT8_MAX + 1]; /* By code. */
     struct authority_secret secrets[AUTHORITY_SECRET_COUNT_MAX];
     uint32_t secret_count;
     struct authority_secret *cluster; /* The first genuine root that has served. */
@@ -199,6 +208,8 @@ struct authority_world {
 
 /* Runs one history, and adds its counts to *sum. Exits if it violates a guarantee. */
 void authority_run(uint64_t seed, FILE *trace, struct tallies *sum);
+/* The same for a cluster that has "strict on", or adopts it. */
+void authority_run_strict(uint64_t seed, FILE *trace, struct tallies *sum);
 /* Counts and traces an event. `detail` is the id of a secret, an instance, a code or a version. */
 void authority_note(const struct authority_node *n, enum tally what, uint32_t detail);
 struct replica_now authority_now(struct authority_world *w);
@@ -213,8 +224,7 @@ void authority_retire_parent(struct authority_world *w, struct authority_secret 
 /* Returns true if nobody can complete the rotation to this secret: no node holds it, and too few shares exist. */
 bool authority_is_lost(const struct authority_world *w, const struct authority_secret *s);
 /* Lists and starts an instance. Returns NULL if there are too many. */
-struct authority_node *authority_start(struct authority_world *w, uint8_t code,
-                                       const struct authority_secret *pin);
+struct authority_node *authority_start(struct authority_world *w, uint8_t code);
 /* Returns a random running instance, genuine or not as requested, or NULL. */
 struct authority_node *authority_pick(struct authority_world *w, bool is_genuine);
 

@@ -99,7 +99,7 @@ void authority_stop(struct authority_node *n) {
 void authority_start_genuine(struct authority_node *n) {
     struct authority_world *w = n->world;
     struct authority_node *started =
-        authority_start(w, AUTHORITY_CODE_GENUINE, rng_once_in(&w->rng, 2) ? n->pin : NULL);
+        authority_start(w, rng_once_in(&w->rng, 2) ? n->code : (uint8_t)AUTHORITY_CODE_GENUINE);
     if (started != NULL) {
         started->side = rng_once_in(&w->rng, 2);
         authority_note(started, TALLY_AUTHORITY_STARTED, started->side);
@@ -148,7 +148,7 @@ void authority_impersonate(struct authority_node *n) {
     }
     const uint8_t code = rng_once_in(&w->rng, 4) ? AUTHORITY_CODE_NONE : AUTHORITY_CODE_OTHER;
     struct authority_node *impostor =
-        count < IMPOSTOR_COUNT_MAX ? authority_start(w, code, NULL) : authority_pick(w, false);
+        count < IMPOSTOR_COUNT_MAX ? authority_start(w, code) : authority_pick(w, false);
     if (impostor != NULL) {
         impostor->claimed = s;
         impostor->is_listed = true;
@@ -160,7 +160,7 @@ void authority_impersonate(struct authority_node *n) {
 void authority_start_elsewhere(struct authority_node *n) {
     struct authority_world *w = n->world;
     struct authority_node *other =
-        w->cluster == NULL ? NULL : authority_start(w, AUTHORITY_CODE_OTHER, NULL);
+        w->cluster == NULL ? NULL : authority_start(w, AUTHORITY_CODE_OTHER);
     if (other == NULL) {
         return;
     }
@@ -290,7 +290,8 @@ void authority_append_own(struct authority_node *n) {
     if (w->cluster == NULL || w->chain.count == GENERATION_MAX) {
         return;
     }
-    struct authority_secret *parent = draw_known(w, w->cluster);
+    struct authority_secret *parent =
+        w->is_strict && rng_once_in(&w->rng, 2) ? NULL : draw_known(w, w->cluster);
     struct generation_entry entry = { .number = (uint32_t)w->chain.count + 1 };
     struct authority_secret *s = parent == NULL ? NULL : authority_draw_secret(w);
     if (s != NULL) {
@@ -359,7 +360,8 @@ void authority_skip_any(struct authority_node *n) {
     struct status why;
     if (r != NULL && r->chain.count > 0) {
         const uint32_t idx = rng_below(&n->world->rng, (uint32_t)r->chain.count);
-        ASSERT(rotation_skip(r, idx + 1, r->chain.at[idx].hash, &why).err == E_OK);
+        const struct rc rc = rotation_skip(r, idx + 1, r->chain.at[idx].hash, &why);
+        ASSERT((rc.err != E_OK) == n->build.is_strict);
         authority_note(n, TALLY_AUTHORITY_SKIPPED_ANY, idx + 1);
     }
 }

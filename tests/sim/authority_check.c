@@ -41,8 +41,9 @@ void authority_fail(const struct authority_node *n, const char *what) {
     (void)fflush(stdout);
     (void)fprintf(stderr,
                   "seed %" PRIu64 ", step %" PRIu64 ": n%u %s\n"
-                  "replay it with: tools/stress/sim --authority --seed %" PRIu64 " --trace\n",
-                  w->seed, w->tallies.event_count, n->idx, what, w->seed);
+                  "replay it with: tools/stress/sim --%s --seed %" PRIu64 " --trace\n",
+                  w->seed, w->tallies.event_count, n->idx, what,
+                  w->is_strict ? "strict" : "authority", w->seed);
     exit(1);
 }
 
@@ -71,7 +72,7 @@ void authority_check_flow(struct authority_node *n, const struct authority_node 
 
 static void check_node(struct authority_node *n) {
     const struct authority_world *w = n->world;
-    const bool has_secret_pin = n->pin != NULL && !authority_is_leaked(w, n->pin);
+    const bool has_secret_pin = n->build.pin != NULL && !authority_is_leaked(w, n->build.pin);
     if (authority_is_deceived(n) && !n->was_deceived) {
         if (has_secret_pin) {
             authority_fail(n, "uses the attacker's secret, although it pins a secret generation");
@@ -79,6 +80,11 @@ static void check_node(struct authority_node *n) {
         n->was_deceived = true;
         authority_note(n, n->was_serving ? TALLY_AUTHORITY_LIMIT_MEMBER : TALLY_AUTHORITY_DECEIVED,
                        0);
+    }
+    if (n->build.is_strict && !n->was_lied_to && n->root == w->cluster &&
+        authority_newest(n)->is_foreign) {
+        authority_fail(n,
+                       "is strict and has read the true chain, but uses the attacker's generation");
     }
     const struct authority_secret *latest = n->root->root->latest;
     if (n->was_deceived && !authority_is_leaked(w, latest) && authority_uses(n, latest)) {

@@ -36,8 +36,11 @@ struct rotation *authority_rotation(struct authority_node *n, const struct autho
         ASSERT(r != NULL);
         rotation_init(r, &vault, root->entry.hash);
         r->requires_approval = n->world->requires_approval;
-        if (n->pin != NULL) {
-            rotation_pin(r, n->pin->entry.hash);
+        if (n->build.pin != NULL) {
+            rotation_pin(r, n->build.pin->entry.hash);
+        }
+        if (n->build.is_strict) {
+            rotation_set_strict(r, &(struct rotation_review){ .last_entry = n->build.reviewed });
         }
         n->rotations[root->id] = r;
     }
@@ -96,11 +99,9 @@ static bool read_generations(struct authority_node *n, const struct authority_se
     return n->world->now_ms < r->fresh_until_ms;
 }
 
-/* Merges one member's report, and fetches what it offers. Returns true if the member holds `pending`. */
-static bool poll_member(struct authority_node *n, struct authority_node *member,
-                        const struct authority_secret *pending) {
+/* Writes the member's report to the world's. Returns false if the member has no secret. */
+static bool ask_report(struct authority_node *n, const struct authority_node *member) {
     struct authority_world *w = n->world;
-    struct rotation *r = n->rotations[n->root->id];
     struct rotation_report *report = &w->report;
     if (!authority_is_genuine(member)) {
         authority_forge_report(member, report);
@@ -113,6 +114,31 @@ static bool poll_member(struct authority_node *n, struct authority_node *member,
                             w->now_ms - n->members_at_ms <= AUTHORITY_TTL_MS &&
                             authority_admits(n, member);
     report->source = is_trusted ? ADOPTION_FROM_ADMITTED_MEMBER : ADOPTION_FROM_MEMBER;
+    return true;
+}
+
+static void take_census(struct authority_node *n, struct rotation *r) {
+    struct authority_world *w = n->world;
+    struct rotation_census census = { 0 };
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        if ((n->members >> i & 1U) != 0 && !authority_reaches(n, &w->nodes[i])) {
+            rotation_count_member(r, NULL, &census);
+        } else if ((n->members >> i & 1U) != 0 && ask_report(n, &w->nodes[i])) {
+            rotation_count_member(r, &w->report, &census);
+        }
+    }
+    rotation_note_census(r, &census);
+}
+
+/* Merges one member's report, and fetches what it offers. Returns true if the member holds `pending`. */
+static bool poll_member(struct authority_node *n, struct authority_node *member,
+                        const struct authority_secret *pending) {
+    struct authority_world *w = n->world;
+    struct rotation *r = n->rotations[n->root->id];
+    const struct rotation_report *report = &w->report;
+    if (!ask_report(n, member)) {
+        return false;
+    }
     rotation_hear(r, report);
     rotation_offer(report, authority_is_same_version(n, member), &w->offer);
     const bool holds = pending != NULL && rotation_is_holder(report, pending->entry.hash);
@@ -134,6 +160,9 @@ static void follow_members(struct authority_node *n) {
         held == NULL ? NULL : authority_find(w, held->entry.hash);
     const uint32_t first = rng_below(&w->rng, w->node_count);
     uint32_t holders = 1U << n->idx;
+    if (n->build.is_strict && !r->own.is_complete) {
+        take_census(n, r);
+    }
     for (uint32_t i = 0; i < w->node_count; i++) {
         struct authority_node *member = &w->nodes[(first + i) % w->node_count];
         if (authority_reaches(n, member) && rng_below(&w->rng, 100) >= w->loss_percent &&
@@ -444,7 +473,7 @@ void authority_tick(struct authority_node *n) {
     }
     if (!n->was_serving && authority_serves_data(n)) {
         n->was_serving = true;
-        authority_note(n, n->pin == NULL ? TALLY_AUTHORITY_SERVED : TALLY_AUTHORITY_PINNED_SERVED,
-                       0);
+        authority_note(
+            n, n->build.pin == NULL ? TALLY_AUTHORITY_SERVED : TALLY_AUTHORITY_PINNED_SERVED, 0);
     }
 }

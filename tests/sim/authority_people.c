@@ -5,13 +5,43 @@
 
 #define HEAL_ROUND_COUNT_MAX 80u
 
+/* ---- Builds ---- */
+
+/* Returns the last entry that custodians may void or review. They stop before a rotation that may still finish. */
+static uint32_t last_wrong_entry(struct authority_world *w) {
+    for (uint32_t i = w->cluster->latest->entry.number; i < w->chain.count; i++) {
+        const struct authority_secret *s = authority_find(w, w->chain.at[i].hash);
+        if (s != NULL && s->parent == w->cluster->latest && !authority_is_lost(w, s)) {
+            return i;
+        }
+    }
+    return (uint32_t)w->chain.count;
+}
+
+/* Returns the code of a build that pins the latest generation. */
+static uint8_t build_latest(struct authority_world *w) {
+    uint8_t code = AUTHORITY_CODE_GENUINE;
+    if (w->cluster == NULL) {
+        return code;
+    }
+    const struct authority_build build = { w->cluster->latest, w->is_strict,
+                                           w->is_strict ? last_wrong_entry(w) : 0 };
+    do {
+        ASSERT(code < UINT8_MAX);
+        code++;
+    } while (w->builds[code].pin != NULL &&
+             (w->builds[code].pin != build.pin || w->builds[code].reviewed != build.reviewed));
+    w->builds[code] = build;
+    return code;
+}
+
 /* ---- Moves ---- */
 
 void authority_join(struct authority_node *n) {
     struct authority_world *w = n->world;
     const bool pins_latest = w->cluster != NULL && rng_once_in(&w->rng, 3);
     const struct authority_node *joiner =
-        authority_start(w, AUTHORITY_CODE_GENUINE, pins_latest ? w->cluster->latest : n->pin);
+        authority_start(w, pins_latest ? build_latest(w) : n->code);
     if (joiner != NULL) {
         authority_note(joiner, TALLY_AUTHORITY_JOINED, 0);
     }
@@ -21,7 +51,7 @@ static void prepare(struct authority_node *n, struct rotation *r) {
     struct authority_world *w = n->world;
     struct status why;
     if (r->chain.count != w->chain.count || r->chain.count == GENERATION_MAX ||
-        rotation_first_missing(r) != 0) {
+        rotation_check_entries(r, &why).err != E_OK) {
         return;
     }
     struct authority_secret *s = authority_draw_secret(w);
@@ -60,7 +90,8 @@ void authority_rotate_master(struct authority_node *n) {
 
 void authority_skip_foreign(struct authority_node *n) {
     struct rotation *r = n->root == NULL ? NULL : n->rotations[n->root->id];
-    for (uint32_t number = 1; r != NULL && number <= r->chain.count; number++) {
+    for (uint32_t number = 1; r != NULL && !n->build.is_strict && number <= r->chain.count;
+         number++) {
         const struct authority_secret *s = authority_find(n->world, r->chain.at[number - 1].hash);
         struct status why;
         if (rotation_is_missing(r, number) &&
@@ -122,8 +153,9 @@ void authority_declare_final(struct authority_node *n) {
     const struct authority_secret *root = n->world->cluster;
     struct status why;
     if (root != NULL && n->root == root &&
-        rotation_declare_final(n->rotations[root->id], root->latest->entry.hash, 0, &why).err ==
-            E_OK) {
+        rotation_declare_final(n->rotations[root->id], root->latest->entry.hash,
+                               n->build.is_strict ? last_wrong_entry(n->world) : 0, &why)
+                .err == E_OK) {
         authority_note(n, TALLY_AUTHORITY_DECLARED_FINAL, root->latest->id);
     }
 }
@@ -140,11 +172,24 @@ void authority_tidy_registry(struct authority_node *n) {
 
 /* ---- After the attack ---- */
 
+/* Returns true if a wrong entry that only a later build has reviewed keeps the node from the latest generation. */
+static bool is_outdated(const struct authority_node *n) {
+    const struct authority_secret *root = n->world->cluster;
+    const struct authority_secret *pin = n->build.pin != NULL ? n->build.pin : root;
+    struct rotation_line line;
+    rotation_line_trace(&n->world->chain, root->entry.hash, pin->entry.hash,
+                        &(struct rotation_review){ .last_entry = n->build.reviewed }, &line);
+    return line.roles[root->latest->entry.number] != ROTATION_ON_LINE;
+}
+
 /* Returns true if `doctor` shows that the node has another secret or branch than the cluster, or cannot get it. */
 static bool is_stray(const struct authority_node *n) {
     const struct authority_world *w = n->world;
     if (w->cluster == NULL) {
         return n->root != NULL && n->root->is_foreign;
+    }
+    if (n->is_up && n->build.is_strict && is_outdated(n)) {
+        return true;
     }
     /* A node can be deceived before it has adopted the secret. It then refuses the custodians' shares. */
     const struct rotation *r = n->is_up ? n->rotations[w->cluster->id] : NULL;
@@ -187,9 +232,7 @@ static struct authority_node *stop_strays(struct authority_world *w) {
         n->is_alone = false;
         authority_unblock(n);
     }
-    return best != NULL ? best
-                        : authority_start(w, AUTHORITY_CODE_GENUINE,
-                                          w->cluster == NULL ? NULL : w->cluster->latest);
+    return best != NULL ? best : authority_start(w, build_latest(w));
 }
 
 static void restore_or_resume(struct authority_node *n) {
@@ -261,6 +304,26 @@ static void clear_generations(struct authority_world *w, bool is_upgrading) {
     }
 }
 
+/* Whatever entries the attacker has left, the upgraded cluster can rotate again. */
+static void finish_upgrade(struct authority_node *n) {
+    struct authority_world *w = n->world;
+    const struct authority_secret *old = authority_newest(n);
+    for (uint32_t i = 0; i < w->node_count; i++) {
+        if (&w->nodes[i] != n) {
+            authority_crash(&w->nodes[i]);
+        }
+    }
+    authority_tidy_registry(n);
+    for (uint32_t round = 0; authority_newest(n) == old; round++) {
+        if (round == HEAL_ROUND_COUNT_MAX) {
+            authority_fail(n, "cannot rotate, although its build has reviewed every entry");
+        }
+        authority_clean_folders(w);
+        authority_rotate_master(n);
+        authority_round(w);
+    }
+}
+
 void authority_heal(struct authority_world *w) {
     w->is_healing = true;
     w->loss_percent = 0;
@@ -279,14 +342,16 @@ void authority_heal(struct authority_world *w) {
         if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
             continue;
         }
-        pinned = pinned != NULL ? pinned
-                                : authority_start(w, AUTHORITY_CODE_GENUINE, w->cluster->latest);
+        pinned = pinned != NULL ? pinned : authority_start(w, build_latest(w));
         ASSERT(pinned != NULL);
         for (uint32_t i = 0; i < AUTHORITY_THRESHOLD && !pinned->was_serving && round % 4 == 0;
              i++) {
             (void)authority_decide(n, i, pinned->code, true);
         }
         if (authority_rotate_key(pinned)) {
+            if (w->is_strict && w->chain.count < GENERATION_MAX) {
+                finish_upgrade(pinned);
+            }
             authority_note(pinned, TALLY_AUTHORITY_HEALED, 0);
             return;
         }

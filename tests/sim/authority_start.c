@@ -13,7 +13,7 @@ static void await_ready(struct authority_node *n) {
 
 /* Returns a new node that reaches no member and waits for shares, or NULL. */
 static struct authority_node *start_isolated(struct authority_world *w) {
-    struct authority_node *n = authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
+    struct authority_node *n = authority_start(w, AUTHORITY_CODE_GENUINE);
     if (n != NULL) {
         authority_partition(n);
         authority_round(w);
@@ -65,7 +65,7 @@ static void deceive_joiner(struct authority_world *w) {
 
 /* A joiner's chain server shows no entry yet. */
 static void delay_joiner(struct authority_world *w) {
-    struct authority_node *n = authority_start(w, AUTHORITY_CODE_GENUINE, NULL);
+    struct authority_node *n = authority_start(w, AUTHORITY_CODE_GENUINE);
     if (n != NULL) {
         n->has_lying_server = true;
         await_ready(n);

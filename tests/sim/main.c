@@ -28,6 +28,7 @@ static void (*const runs[])(uint64_t seed, FILE *trace, struct tallies *sum) = {
     [SCENARIO_CLUSTER] = world_run,
     [SCENARIO_ROTATION] = rotate_run,
     [SCENARIO_AUTHORITY] = authority_run,
+    [SCENARIO_STRICT] = authority_run_strict,
 };
 
 static uint64_t current_seed;
@@ -40,7 +41,8 @@ static void usage(FILE *to) {
         "most M minutes, in J processes (2). With --seed, one. Prints what happened how\n"
         "often; exits 1 when a promise was broken, and when something that should happen\n"
         "never did (a thousand seeds or more). SCENARIO is --rotation, which rotates the\n"
-        "master secret, or --authority, which attacks a cluster that has approval on.\n",
+        "master secret; --authority, which attacks a cluster that has approval on; or --strict,\n"
+        "which attacks one that has strict on.\n",
         to);
 }
 
@@ -75,17 +77,12 @@ static uint64_t parse(const char *text) {
 
 static void parse_options(int argc, char **argv, struct options *o) {
     static const struct option names[] = {
-        { "seeds", required_argument, NULL, 's' },
-        { "from", required_argument, NULL, 'f' },
-        { "minutes", required_argument, NULL, 'm' },
-        { "jobs", required_argument, NULL, 'j' },
-        { "seed", required_argument, NULL, '1' },
-        { "rotation", no_argument, NULL, 'r' },
-        { "trace", no_argument, NULL, 't' },
-        { "quiet", no_argument, NULL, 'q' },
-        { "help", no_argument, NULL, 'h' },
-        { "authority", no_argument, NULL, 'a' },
-        { NULL, 0, NULL, 0 },
+        { "seeds", required_argument, NULL, 's' },   { "from", required_argument, NULL, 'f' },
+        { "minutes", required_argument, NULL, 'm' }, { "jobs", required_argument, NULL, 'j' },
+        { "seed", required_argument, NULL, '1' },    { "rotation", no_argument, NULL, 'r' },
+        { "trace", no_argument, NULL, 't' },         { "quiet", no_argument, NULL, 'q' },
+        { "help", no_argument, NULL, 'h' },          { "authority", no_argument, NULL, 'a' },
+        { "strict", no_argument, NULL, 'S' },        { NULL, 0, NULL, 0 },
     };
     for (int c = 0; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
         switch (c) {
@@ -111,6 +108,9 @@ static void parse_options(int argc, char **argv, struct options *o) {
             break;
         case 'a':
             o->scenario = SCENARIO_AUTHORITY;
+            break;
+        case 'S':
+            o->scenario = SCENARIO_STRICT;
             break;
         case 't':
             o->has_trace = true;

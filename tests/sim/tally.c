@@ -17,9 +17,16 @@ const char *tally_text(enum tally what) {
     return rows[what].text;
 }
 
-/* Each scenario's rows end where those of the next begin. */
-static const size_t first_rows[] = { 0, TALLY_ROTATE_PREPARED, TALLY_AUTHORITY_WITHOUT_APPROVAL,
-                                     TALLY_COUNT };
+/* The rows of each scenario. A strict cluster shares all but the first few of the authority scenario. */
+static const struct {
+    size_t first;
+    size_t end;
+} ranges[] = {
+    [SCENARIO_CLUSTER] = { 0, TALLY_ROTATE_PREPARED },
+    [SCENARIO_ROTATION] = { TALLY_ROTATE_PREPARED, TALLY_AUTHORITY_WITHOUT_APPROVAL },
+    [SCENARIO_AUTHORITY] = { TALLY_AUTHORITY_WITHOUT_APPROVAL, TALLY_COUNT },
+    [SCENARIO_STRICT] = { TALLY_AUTHORITY_START_COLLECTOR, TALLY_COUNT },
+};
 
 void tally_add(struct tallies *sum, const struct tallies *part) {
     for (size_t i = 0; i < TALLY_COUNT; i++) {
@@ -46,7 +53,7 @@ void tally_add_seed(struct tallies *sum, struct tallies *seed, uint64_t trace_ha
 
 void tally_print(const struct tallies *t, enum scenario scenario, FILE *to) {
     (void)fprintf(to, "%12s %12s\n", "times", "in seeds");
-    for (size_t i = first_rows[scenario]; i < first_rows[scenario + 1]; i++) {
+    for (size_t i = ranges[scenario].first; i < ranges[scenario].end; i++) {
         (void)fprintf(to, "%12" PRIu64 " %12" PRIu64 "  %s\n", t->times[i], t->seeds[i],
                       rows[i].text);
     }
@@ -63,7 +70,7 @@ void tally_print(const struct tallies *t, enum scenario scenario, FILE *to) {
 /* A third of what is expected, so that no change of the histories alone misses one. */
 unsigned tally_missing(const struct tallies *t, enum scenario scenario, FILE *to) {
     unsigned missing = 0;
-    for (size_t i = first_rows[scenario]; i < first_rows[scenario + 1] && t->seed_count >= 1000;
+    for (size_t i = ranges[scenario].first; i < ranges[scenario].end && t->seed_count >= 1000;
          i++) {
         if (3 * 1000 * t->seeds[i] < rows[i].floor * t->seed_count ||
             (rows[i].floor > 0 && t->seeds[i] == 0)) {

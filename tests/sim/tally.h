@@ -181,12 +181,15 @@
 /* The events of the authority scenario. */
 #define TALLY_AUTHORITY_MAP(X)                                                           \
     X(AUTHORITY_WITHOUT_APPROVAL, "seed: without approval", 200)                         \
-    X(AUTHORITY_START_COLLECTOR, "start: a collector without the chain", 150)            \
     X(AUTHORITY_START_DECEIVED, "start: a deceived node", 100)                           \
+    X(AUTHORITY_SKIPPED, "honest: entry skipped", 400)                                   \
+    X(AUTHORITY_SAVED_FOREIGN, "honest: the attacker's share saved", 50)                 \
+    X(AUTHORITY_FORK_NOTICED, "honest: sync stopped at a fork", 20)                      \
+    X(AUTHORITY_ROUND_TRIP, "node: a former secret and its data returned", 40)           \
+    X(AUTHORITY_START_COLLECTOR, "start: a collector without the chain", 150)            \
     X(AUTHORITY_START_SPLIT, "start: split voters", 40)                                  \
     X(AUTHORITY_GENERATED, "node: generated a secret", 1000)                             \
     X(AUTHORITY_ADOPTED, "node: adopted a secret", 1000)                                 \
-    X(AUTHORITY_ROUND_TRIP, "node: a former secret and its data returned", 40)           \
     X(AUTHORITY_GENERATION_FETCHED, "node: fetched a generation", 800)                   \
     X(AUTHORITY_GIFT_APPLIED, "node: applied a gift", 700)                               \
     X(AUTHORITY_SERVED, "node: served data", 1000)                                       \
@@ -203,7 +206,6 @@
     X(AUTHORITY_TIDIED, "honest: dead instance stopped on chain", 200)                   \
     X(AUTHORITY_PREPARED, "honest: generation prepared", 800)                            \
     X(AUTHORITY_APPENDED, "honest: generation appended", 700)                            \
-    X(AUTHORITY_SKIPPED, "honest: entry skipped", 400)                                   \
     X(AUTHORITY_APPROVED, "honest: code approved", 700)                                  \
     X(AUTHORITY_WITHDRAWN, "honest: approval withdrawn", 400)                            \
     X(AUTHORITY_KEY_ROTATED, "honest: key created or rotated", 1000)                     \
@@ -217,8 +219,6 @@
     X(AUTHORITY_ABANDONED, "honest: rotation abandoned", 300)                            \
     X(AUTHORITY_DECLARED_FINAL, "honest: generation declared final", 20)                 \
     X(AUTHORITY_SAVED, "honest: share saved", 800)                                       \
-    X(AUTHORITY_SAVED_FOREIGN, "honest: the attacker's share saved", 50)                 \
-    X(AUTHORITY_FORK_NOTICED, "honest: sync stopped at a fork", 20)                      \
     X(AUTHORITY_SHARE_DESTROYED, "honest: obsolete share destroyed", 400)                \
     X(AUTHORITY_SHARE_GIVEN, "honest: share submitted", 400)                             \
     X(AUTHORITY_RECOVERED, "honest: shares taken", 300)                                  \
@@ -252,7 +252,7 @@
     X(AUTHORITY_HEALING, "end: the attacker stopped", 1000)                              \
     X(AUTHORITY_HEALED, "end: service restored", 1000)
 
-enum scenario { SCENARIO_CLUSTER, SCENARIO_ROTATION, SCENARIO_AUTHORITY };
+enum scenario { SCENARIO_CLUSTER, SCENARIO_ROTATION, SCENARIO_AUTHORITY, SCENARIO_STRICT };
 
 #define TALLY_ENUM(name, text, floor) TALLY_##name,
 enum tally {
