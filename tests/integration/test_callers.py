@@ -78,6 +78,8 @@ RULES = {
                                    {"request": {"name": "k", "type": "KEY_TYPE_SECP256K1"}}),
     "OwnerService/DescribeKey": Rule(APP_OWNER, "keys", "ShowKey", ":name=k",
                                      {"request": {"name": "k"}}),
+    "OwnerService/GetPublicKey": Rule(APP_OWNER, "keys", "GetPublicKey", ":name=coming:version=2",
+                                      {"name": "coming#ada", "version": 2, "type": "KEY_TYPE_SECP256K1"}),
     "OwnerService/ListKeys": Rule(APP_OWNER, "keys", "ListKeys", "", {"request": {}}),
     "OwnerService/DisableKey": Rule(APP_OWNER, "keys", "DisableKey", ":name=k:through-version=1",
                                     {"request": {"name": "k", "version": 1}}),

@@ -274,8 +274,9 @@ struct  Novakms__V1__ShowBackupResponse
    */
   uint64_t files_apart_ms_max;
   /*
-   * Not 0: approval is on, and the file's generation is not known to be the newest. This many custodians
-   * must have accepted the file's hash on the node that restores it (approval.proto).
+   * Not 0: approval is on, and the file's generation is not known to be the newest, or this is a full
+   * salvage on AppRegistry. This many custodians must have accepted the file's hash on the node that
+   * restores it (approval.proto).
    */
   uint32_t acceptance_threshold;
 };

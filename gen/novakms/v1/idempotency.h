@@ -36,6 +36,7 @@
     X("GetLatest", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
     X("GetOwner", "novakms.v1.OwnerService", NO_SIDE_EFFECTS) \
     X("GetPublicKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
+    X("GetPublicKey", "novakms.v1.OwnerService", NO_SIDE_EFFECTS) \
     X("GetPublishedKey", "novakms.v1.PublicKeyService", NO_SIDE_EFFECTS) \
     X("GetRecovery", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
     X("GetRotation", "novakms.v1.RotationService", NO_SIDE_EFFECTS) \

@@ -187,6 +187,9 @@ typedef Novakms__V1__OwnerEnableKeyResponse OwnerService_EnableKey_Out;
 extern const struct method_row method_OwnerService_ReadAudit;
 typedef Novakms__V1__OwnerReadAuditRequest OwnerService_ReadAudit_In;
 typedef Novakms__V1__ReadAuditResponse OwnerService_ReadAudit_Out;
+extern const struct method_row method_OwnerService_GetPublicKey;
+typedef Novakms__V1__OwnerGetPublicKeyRequest OwnerService_GetPublicKey_In;
+typedef Novakms__V1__OwnerGetPublicKeyResponse OwnerService_GetPublicKey_Out;
 extern const struct method_row method_PeerService_Pull;
 typedef Novakms__V1__PullRequest PeerService_Pull_In;
 typedef Novakms__V1__PullResponse PeerService_Pull_Out;
@@ -294,6 +297,7 @@ extern const struct method_row method_Health_Watch;
     X(OwnerService_DisableKey, &novakms__v1__owner_service__descriptor) \
     X(OwnerService_EnableKey, &novakms__v1__owner_service__descriptor) \
     X(OwnerService_ReadAudit, &novakms__v1__owner_service__descriptor) \
+    X(OwnerService_GetPublicKey, &novakms__v1__owner_service__descriptor) \
     X(PeerService_Pull, &novakms__v1__peer_service__descriptor) \
     X(PeerService_GetDigest, &novakms__v1__peer_service__descriptor) \
     X(PeerService_FetchMasterSecret, &novakms__v1__peer_service__descriptor) \

@@ -97,6 +97,96 @@ void   novakms__v1__get_status_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__loss_report__init
+                     (Novakms__V1__LossReport         *message)
+{
+  static const Novakms__V1__LossReport init_value = NOVAKMS__V1__LOSS_REPORT__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__loss_report__get_packed_size
+                     (const Novakms__V1__LossReport *message)
+{
+  assert(message->base.descriptor == &novakms__v1__loss_report__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__loss_report__pack
+                     (const Novakms__V1__LossReport *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__loss_report__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__loss_report__pack_to_buffer
+                     (const Novakms__V1__LossReport *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__loss_report__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__LossReport *
+       novakms__v1__loss_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__LossReport *)
+     protobuf_c_message_unpack (&novakms__v1__loss_report__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__loss_report__free_unpacked
+                     (Novakms__V1__LossReport *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__loss_report__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__loss__init
+                     (Novakms__V1__Loss         *message)
+{
+  static const Novakms__V1__Loss init_value = NOVAKMS__V1__LOSS__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__loss__get_packed_size
+                     (const Novakms__V1__Loss *message)
+{
+  assert(message->base.descriptor == &novakms__v1__loss__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__loss__pack
+                     (const Novakms__V1__Loss *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__loss__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__loss__pack_to_buffer
+                     (const Novakms__V1__Loss *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__loss__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__Loss *
+       novakms__v1__loss__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__Loss *)
+     protobuf_c_message_unpack (&novakms__v1__loss__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__loss__free_unpacked
+                     (Novakms__V1__Loss *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__loss__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__chain_source__init
                      (Novakms__V1__ChainSource         *message)
 {
@@ -655,7 +745,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[26] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[27] =
 {
   {
     "serving",
@@ -969,6 +1059,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "loss_report",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, loss_report),
+    &novakms__v1__loss_report__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   24,   /* field[24] = app_registry */
@@ -983,6 +1085,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   16,   /* field[16] = generations_contract */
   6,   /* field[6] = kms_app_id */
   19,   /* field[19] = live_members */
+  26,   /* field[26] = loss_report */
   7,   /* field[7] = master_secret_hash */
   12,   /* field[12] = next_secret_hash */
   1,   /* field[1] = reason */
@@ -998,7 +1101,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[7 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
@@ -1007,7 +1110,8 @@ static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[7
   { 40, 20 },
   { 50, 21 },
   { 60, 25 },
-  { 0, 26 }
+  { 70, 26 },
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -1017,11 +1121,126 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  26,
+  27,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  7,  novakms__v1__get_status_response__number_ranges,
+  8,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__loss_report__field_descriptors[1] =
+{
+  {
+    "losses",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__LossReport, n_losses),
+    offsetof(Novakms__V1__LossReport, losses),
+    &novakms__v1__loss__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__loss_report__field_indices_by_name[] = {
+  0,   /* field[0] = losses */
+};
+static const ProtobufCIntRange novakms__v1__loss_report__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__loss_report__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.LossReport",
+  "LossReport",
+  "Novakms__V1__LossReport",
+  "novakms.v1",
+  sizeof(Novakms__V1__LossReport),
+  1,
+  novakms__v1__loss_report__field_descriptors,
+  novakms__v1__loss_report__field_indices_by_name,
+  1,  novakms__v1__loss_report__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__loss_report__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__loss__field_descriptors[4] =
+{
+  {
+    "cause",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Loss, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Loss, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unix_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Loss, unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "backup_unix_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Loss, backup_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__loss__field_indices_by_name[] = {
+  3,   /* field[3] = backup_unix_ms */
+  0,   /* field[0] = cause */
+  1,   /* field[1] = id */
+  2,   /* field[2] = unix_ms */
+};
+static const ProtobufCIntRange novakms__v1__loss__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__loss__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.Loss",
+  "Loss",
+  "Novakms__V1__Loss",
+  "novakms.v1",
+  sizeof(Novakms__V1__Loss),
+  4,
+  novakms__v1__loss__field_descriptors,
+  novakms__v1__loss__field_indices_by_name,
+  1,  novakms__v1__loss__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__loss__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__chain_source__field_descriptors[4] =

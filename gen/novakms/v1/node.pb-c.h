@@ -17,6 +17,8 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Novakms__V1__GetStatusRequest Novakms__V1__GetStatusRequest;
 typedef struct Novakms__V1__GetStatusResponse Novakms__V1__GetStatusResponse;
+typedef struct Novakms__V1__LossReport Novakms__V1__LossReport;
+typedef struct Novakms__V1__Loss Novakms__V1__Loss;
 typedef struct Novakms__V1__ChainSource Novakms__V1__ChainSource;
 typedef struct Novakms__V1__Degradation Novakms__V1__Degradation;
 typedef struct Novakms__V1__LiveMember Novakms__V1__LiveMember;
@@ -146,10 +148,58 @@ struct  Novakms__V1__GetStatusResponse
    */
   size_t n_chain_sources;
   Novakms__V1__ChainSource **chain_sources;
+  /*
+   * Absent if the node does not serve, and up to release 0.5.0.
+   */
+  Novakms__V1__LossReport *loss_report;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL, NULL }
+
+
+/*
+ * The occasions on which the cluster may have lost acknowledged writes. Believe it only of a node that has proved
+ * your signer. An operator who splits the voters can lose writes without a record.
+ */
+struct  Novakms__V1__LossReport
+{
+  ProtobufCMessage base;
+  /*
+   * At most 256, in no order.
+   */
+  size_t n_losses;
+  Novakms__V1__Loss **losses;
+};
+#define NOVAKMS__V1__LOSS_REPORT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__loss_report__descriptor) \
+    , 0,NULL }
+
+
+struct  Novakms__V1__Loss
+{
+  ProtobufCMessage base;
+  /*
+   * "data_lost" (a full restore, or a resume without one), "majority_lost", or "unknown" if the node cannot list or
+   * read a record. Later releases may add causes.
+   */
+  char *cause;
+  /*
+   * Tells apart the losses of one cause. It is the same on all nodes.
+   */
+  uint64_t id;
+  /*
+   * When the cluster went on without the writes. 0: not known, or not yet.
+   */
+  uint64_t unix_ms;
+  /*
+   * The date of the complete backup that was restored, or 0.
+   */
+  uint64_t backup_unix_ms;
+};
+#define NOVAKMS__V1__LOSS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__loss__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -388,6 +438,44 @@ Novakms__V1__GetStatusResponse *
 void   novakms__v1__get_status_response__free_unpacked
                      (Novakms__V1__GetStatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__LossReport methods */
+void   novakms__v1__loss_report__init
+                     (Novakms__V1__LossReport         *message);
+size_t novakms__v1__loss_report__get_packed_size
+                     (const Novakms__V1__LossReport   *message);
+size_t novakms__v1__loss_report__pack
+                     (const Novakms__V1__LossReport   *message,
+                      uint8_t             *out);
+size_t novakms__v1__loss_report__pack_to_buffer
+                     (const Novakms__V1__LossReport   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__LossReport *
+       novakms__v1__loss_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__loss_report__free_unpacked
+                     (Novakms__V1__LossReport *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__Loss methods */
+void   novakms__v1__loss__init
+                     (Novakms__V1__Loss         *message);
+size_t novakms__v1__loss__get_packed_size
+                     (const Novakms__V1__Loss   *message);
+size_t novakms__v1__loss__pack
+                     (const Novakms__V1__Loss   *message,
+                      uint8_t             *out);
+size_t novakms__v1__loss__pack_to_buffer
+                     (const Novakms__V1__Loss   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__Loss *
+       novakms__v1__loss__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__loss__free_unpacked
+                     (Novakms__V1__Loss *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__ChainSource methods */
 void   novakms__v1__chain_source__init
                      (Novakms__V1__ChainSource         *message);
@@ -624,6 +712,12 @@ typedef void (*Novakms__V1__GetStatusRequest_Closure)
 typedef void (*Novakms__V1__GetStatusResponse_Closure)
                  (const Novakms__V1__GetStatusResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__LossReport_Closure)
+                 (const Novakms__V1__LossReport *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__Loss_Closure)
+                 (const Novakms__V1__Loss *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__ChainSource_Closure)
                  (const Novakms__V1__ChainSource *message,
                   void *closure_data);
@@ -716,6 +810,8 @@ void novakms__v1__node_service__attest(ProtobufCService *service,
 
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__loss_report__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__loss__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__chain_source__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__degradation__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__live_member__descriptor;

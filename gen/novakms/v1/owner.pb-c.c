@@ -682,6 +682,96 @@ void   novakms__v1__owner_read_audit_request__free_unpacked
   assert(message->base.descriptor == &novakms__v1__owner_read_audit_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__owner_get_public_key_request__init
+                     (Novakms__V1__OwnerGetPublicKeyRequest         *message)
+{
+  static const Novakms__V1__OwnerGetPublicKeyRequest init_value = NOVAKMS__V1__OWNER_GET_PUBLIC_KEY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__owner_get_public_key_request__get_packed_size
+                     (const Novakms__V1__OwnerGetPublicKeyRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__owner_get_public_key_request__pack
+                     (const Novakms__V1__OwnerGetPublicKeyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__owner_get_public_key_request__pack_to_buffer
+                     (const Novakms__V1__OwnerGetPublicKeyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__OwnerGetPublicKeyRequest *
+       novakms__v1__owner_get_public_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__OwnerGetPublicKeyRequest *)
+     protobuf_c_message_unpack (&novakms__v1__owner_get_public_key_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__owner_get_public_key_request__free_unpacked
+                     (Novakms__V1__OwnerGetPublicKeyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__owner_get_public_key_response__init
+                     (Novakms__V1__OwnerGetPublicKeyResponse         *message)
+{
+  static const Novakms__V1__OwnerGetPublicKeyResponse init_value = NOVAKMS__V1__OWNER_GET_PUBLIC_KEY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__owner_get_public_key_response__get_packed_size
+                     (const Novakms__V1__OwnerGetPublicKeyResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__owner_get_public_key_response__pack
+                     (const Novakms__V1__OwnerGetPublicKeyResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__owner_get_public_key_response__pack_to_buffer
+                     (const Novakms__V1__OwnerGetPublicKeyResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__OwnerGetPublicKeyResponse *
+       novakms__v1__owner_get_public_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__OwnerGetPublicKeyResponse *)
+     protobuf_c_message_unpack (&novakms__v1__owner_get_public_key_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__owner_get_public_key_response__free_unpacked
+                     (Novakms__V1__OwnerGetPublicKeyResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__owner_get_public_key_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor novakms__v1__owner_authorization__field_descriptors[5] =
 {
   {
@@ -1525,7 +1615,148 @@ const ProtobufCMessageDescriptor novakms__v1__owner_read_audit_request__descript
   (ProtobufCMessageInit) novakms__v1__owner_read_audit_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descriptors[10] =
+static const ProtobufCFieldDescriptor novakms__v1__owner_get_public_key_request__field_descriptors[5] =
+{
+  {
+    "authorization",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyRequest, authorization),
+    &novakms__v1__owner_authorization__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "type",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyRequest, type),
+    &novakms__v1__key_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyRequest, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__owner_get_public_key_request__field_indices_by_name[] = {
+  0,   /* field[0] = authorization */
+  4,   /* field[4] = generation */
+  1,   /* field[1] = name */
+  3,   /* field[3] = type */
+  2,   /* field[2] = version */
+};
+static const ProtobufCIntRange novakms__v1__owner_get_public_key_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__owner_get_public_key_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.OwnerGetPublicKeyRequest",
+  "OwnerGetPublicKeyRequest",
+  "Novakms__V1__OwnerGetPublicKeyRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__OwnerGetPublicKeyRequest),
+  5,
+  novakms__v1__owner_get_public_key_request__field_descriptors,
+  novakms__v1__owner_get_public_key_request__field_indices_by_name,
+  1,  novakms__v1__owner_get_public_key_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__owner_get_public_key_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__owner_get_public_key_response__field_descriptors[2] =
+{
+  {
+    "statement",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyResponse, statement),
+    &novakms__v1__get_public_key_response__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerGetPublicKeyResponse, key),
+    &novakms__v1__key_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__owner_get_public_key_response__field_indices_by_name[] = {
+  1,   /* field[1] = key */
+  0,   /* field[0] = statement */
+};
+static const ProtobufCIntRange novakms__v1__owner_get_public_key_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__owner_get_public_key_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.OwnerGetPublicKeyResponse",
+  "OwnerGetPublicKeyResponse",
+  "Novakms__V1__OwnerGetPublicKeyResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__OwnerGetPublicKeyResponse),
+  2,
+  novakms__v1__owner_get_public_key_response__field_descriptors,
+  novakms__v1__owner_get_public_key_response__field_indices_by_name,
+  1,  novakms__v1__owner_get_public_key_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__owner_get_public_key_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descriptors[11] =
 {
   { "GetOwner", &novakms__v1__get_owner_request__descriptor, &novakms__v1__get_owner_response__descriptor },
   { "SetSecret", &novakms__v1__owner_set_secret_request__descriptor, &novakms__v1__owner_set_secret_response__descriptor },
@@ -1537,6 +1768,7 @@ static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descri
   { "DisableKey", &novakms__v1__owner_disable_key_request__descriptor, &novakms__v1__disable_key_response__descriptor },
   { "EnableKey", &novakms__v1__owner_enable_key_request__descriptor, &novakms__v1__owner_enable_key_response__descriptor },
   { "ReadAudit", &novakms__v1__owner_read_audit_request__descriptor, &novakms__v1__read_audit_response__descriptor },
+  { "GetPublicKey", &novakms__v1__owner_get_public_key_request__descriptor, &novakms__v1__owner_get_public_key_response__descriptor },
 };
 const unsigned novakms__v1__owner_service__method_indices_by_name[] = {
   4,        /* CreateKey */
@@ -1545,6 +1777,7 @@ const unsigned novakms__v1__owner_service__method_indices_by_name[] = {
   7,        /* DisableKey */
   8,        /* EnableKey */
   0,        /* GetOwner */
+  10,        /* GetPublicKey */
   6,        /* ListKeys */
   3,        /* ListSecrets */
   9,        /* ReadAudit */
@@ -1557,7 +1790,7 @@ const ProtobufCServiceDescriptor novakms__v1__owner_service__descriptor =
   "OwnerService",
   "Novakms__V1__OwnerService",
   "novakms.v1",
-  10,
+  11,
   novakms__v1__owner_service__method_descriptors,
   novakms__v1__owner_service__method_indices_by_name
 };
@@ -1640,6 +1873,14 @@ void novakms__v1__owner_service__read_audit(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__owner_service__descriptor);
   service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__owner_service__get_public_key(ProtobufCService *service,
+                                                const Novakms__V1__OwnerGetPublicKeyRequest *input,
+                                                Novakms__V1__OwnerGetPublicKeyResponse_Closure closure,
+                                                void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__owner_service__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__owner_service__init (Novakms__V1__OwnerService_Service *service,
                                        Novakms__V1__OwnerService_ServiceDestroy destroy)

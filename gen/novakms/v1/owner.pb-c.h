@@ -33,6 +33,8 @@ typedef struct Novakms__V1__OwnerDisableKeyRequest Novakms__V1__OwnerDisableKeyR
 typedef struct Novakms__V1__OwnerEnableKeyRequest Novakms__V1__OwnerEnableKeyRequest;
 typedef struct Novakms__V1__OwnerEnableKeyResponse Novakms__V1__OwnerEnableKeyResponse;
 typedef struct Novakms__V1__OwnerReadAuditRequest Novakms__V1__OwnerReadAuditRequest;
+typedef struct Novakms__V1__OwnerGetPublicKeyRequest Novakms__V1__OwnerGetPublicKeyRequest;
+typedef struct Novakms__V1__OwnerGetPublicKeyResponse Novakms__V1__OwnerGetPublicKeyResponse;
 
 
 /* --- enums --- */
@@ -247,6 +249,44 @@ struct  Novakms__V1__OwnerReadAuditRequest
 };
 #define NOVAKMS__V1__OWNER_READ_AUDIT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__owner_read_audit_request__descriptor) \
+    , NULL, NULL }
+
+
+struct  Novakms__V1__OwnerGetPublicKeyRequest
+{
+  ProtobufCMessage base;
+  Novakms__V1__OwnerAuthorization *authorization;
+  /*
+   * NAME or NAME#CONTEXT, without a selector. The signed text names only NAME and the version.
+   */
+  char *name;
+  /*
+   * 0: the record's newest. Required for a child key, and with `type`.
+   */
+  uint32_t version;
+  /*
+   * The version's type and generation, as the application file declares them. The key then needs no record.
+   * Without a type, the record decides both.
+   */
+  Novakms__V1__KeyType type;
+  uint32_t generation;
+};
+#define NOVAKMS__V1__OWNER_GET_PUBLIC_KEY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__owner_get_public_key_request__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string, 0, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0 }
+
+
+struct  Novakms__V1__OwnerGetPublicKeyResponse
+{
+  ProtobufCMessage base;
+  Novakms__V1__GetPublicKeyResponse *statement;
+  /*
+   * The key's record, if it has one. If it contradicts the request, the application may be unable to use this key.
+   */
+  Novakms__V1__KeyInfo *key;
+};
+#define NOVAKMS__V1__OWNER_GET_PUBLIC_KEY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__owner_get_public_key_response__descriptor) \
     , NULL, NULL }
 
 
@@ -535,6 +575,44 @@ Novakms__V1__OwnerReadAuditRequest *
 void   novakms__v1__owner_read_audit_request__free_unpacked
                      (Novakms__V1__OwnerReadAuditRequest *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__OwnerGetPublicKeyRequest methods */
+void   novakms__v1__owner_get_public_key_request__init
+                     (Novakms__V1__OwnerGetPublicKeyRequest         *message);
+size_t novakms__v1__owner_get_public_key_request__get_packed_size
+                     (const Novakms__V1__OwnerGetPublicKeyRequest   *message);
+size_t novakms__v1__owner_get_public_key_request__pack
+                     (const Novakms__V1__OwnerGetPublicKeyRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__owner_get_public_key_request__pack_to_buffer
+                     (const Novakms__V1__OwnerGetPublicKeyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__OwnerGetPublicKeyRequest *
+       novakms__v1__owner_get_public_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__owner_get_public_key_request__free_unpacked
+                     (Novakms__V1__OwnerGetPublicKeyRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__OwnerGetPublicKeyResponse methods */
+void   novakms__v1__owner_get_public_key_response__init
+                     (Novakms__V1__OwnerGetPublicKeyResponse         *message);
+size_t novakms__v1__owner_get_public_key_response__get_packed_size
+                     (const Novakms__V1__OwnerGetPublicKeyResponse   *message);
+size_t novakms__v1__owner_get_public_key_response__pack
+                     (const Novakms__V1__OwnerGetPublicKeyResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__owner_get_public_key_response__pack_to_buffer
+                     (const Novakms__V1__OwnerGetPublicKeyResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__OwnerGetPublicKeyResponse *
+       novakms__v1__owner_get_public_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__owner_get_public_key_response__free_unpacked
+                     (Novakms__V1__OwnerGetPublicKeyResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Novakms__V1__OwnerAuthorization_Closure)
@@ -581,6 +659,12 @@ typedef void (*Novakms__V1__OwnerEnableKeyResponse_Closure)
                   void *closure_data);
 typedef void (*Novakms__V1__OwnerReadAuditRequest_Closure)
                  (const Novakms__V1__OwnerReadAuditRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__OwnerGetPublicKeyRequest_Closure)
+                 (const Novakms__V1__OwnerGetPublicKeyRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__OwnerGetPublicKeyResponse_Closure)
+                 (const Novakms__V1__OwnerGetPublicKeyResponse *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -629,6 +713,10 @@ struct Novakms__V1__OwnerService_Service
                      const Novakms__V1__OwnerReadAuditRequest *input,
                      Novakms__V1__ReadAuditResponse_Closure closure,
                      void *closure_data);
+  void (*get_public_key)(Novakms__V1__OwnerService_Service *service,
+                         const Novakms__V1__OwnerGetPublicKeyRequest *input,
+                         Novakms__V1__OwnerGetPublicKeyResponse_Closure closure,
+                         void *closure_data);
 };
 typedef void (*Novakms__V1__OwnerService_ServiceDestroy)(Novakms__V1__OwnerService_Service *);
 void novakms__v1__owner_service__init (Novakms__V1__OwnerService_Service *service,
@@ -646,7 +734,8 @@ void novakms__v1__owner_service__init (Novakms__V1__OwnerService_Service *servic
       function_prefix__ ## list_keys,\
       function_prefix__ ## disable_key,\
       function_prefix__ ## enable_key,\
-      function_prefix__ ## read_audit  }
+      function_prefix__ ## read_audit,\
+      function_prefix__ ## get_public_key  }
 void novakms__v1__owner_service__get_owner(ProtobufCService *service,
                                            const Novakms__V1__GetOwnerRequest *input,
                                            Novakms__V1__GetOwnerResponse_Closure closure,
@@ -687,6 +776,10 @@ void novakms__v1__owner_service__read_audit(ProtobufCService *service,
                                             const Novakms__V1__OwnerReadAuditRequest *input,
                                             Novakms__V1__ReadAuditResponse_Closure closure,
                                             void *closure_data);
+void novakms__v1__owner_service__get_public_key(ProtobufCService *service,
+                                                const Novakms__V1__OwnerGetPublicKeyRequest *input,
+                                                Novakms__V1__OwnerGetPublicKeyResponse_Closure closure,
+                                                void *closure_data);
 
 /* --- descriptors --- */
 
@@ -705,6 +798,8 @@ extern const ProtobufCMessageDescriptor novakms__v1__owner_disable_key_request__
 extern const ProtobufCMessageDescriptor novakms__v1__owner_enable_key_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__owner_enable_key_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__owner_read_audit_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__owner_get_public_key_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__owner_get_public_key_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__owner_service__descriptor;
 
 PROTOBUF_C__END_DECLS

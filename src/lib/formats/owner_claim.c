@@ -93,6 +93,12 @@ static RC write_from(const struct owner_claim *claim, char *out, struct status *
     return OK;
 }
 
+static RC write_version(const struct owner_claim *claim, char *out, struct status *why) {
+    (void)why;
+    (void)snprintf(out, OWNER_DETAILS_BYTES, ":version=%" PRIu32, claim->version);
+    return OK;
+}
+
 const struct owner_operation owner_op_set_secrets = { "SetSecrets", OWNER_NAME_COUNT_MAX,
                                                       write_values };
 const struct owner_operation owner_op_delete_secrets = { "DeleteSecrets", OWNER_NAME_COUNT_MAX,
@@ -100,6 +106,7 @@ const struct owner_operation owner_op_delete_secrets = { "DeleteSecrets", OWNER_
 const struct owner_operation owner_op_list_secrets = { "ListSecrets", 0, NULL };
 const struct owner_operation owner_op_create_key = { "CreateKey", 1, write_key_details };
 const struct owner_operation owner_op_show_key = { "ShowKey", 1, NULL };
+const struct owner_operation owner_op_get_public_key = { "GetPublicKey", 1, write_version };
 const struct owner_operation owner_op_list_keys = { "ListKeys", 0, NULL };
 const struct owner_operation owner_op_disable_key = { "DisableKey", 1, write_through };
 const struct owner_operation owner_op_enable_key = { "EnableKey", 1, write_from };

@@ -31,6 +31,7 @@ extern const struct owner_operation owner_op_delete_secrets;
 extern const struct owner_operation owner_op_list_secrets;
 extern const struct owner_operation owner_op_create_key;
 extern const struct owner_operation owner_op_show_key;
+extern const struct owner_operation owner_op_get_public_key;
 extern const struct owner_operation owner_op_list_keys;
 extern const struct owner_operation owner_op_disable_key;
 extern const struct owner_operation owner_op_enable_key;
@@ -52,7 +53,7 @@ struct owner_claim {
     struct span expected_public_key;
     bool has_generation;
     uint32_t generation;
-    uint32_t version;      /* For owner_op_disable_key and owner_op_enable_key. */
+    uint32_t version;      /* To disable, to enable, or of a public key. */
     const void *arguments; /* For the `details` of any other operation. */
 };
 

@@ -6,6 +6,7 @@
 #include "ethereum/sources.h"
 #include "replica/voters.h"
 #include "rpc/server.h"
+#include "state/audit_gaps.h"
 #include "state/degraded.h"
 #include "state/stranded.h"
 
@@ -164,6 +165,38 @@ static bool add_sources(struct sources *sources, struct arena *arena,
     return true;
 }
 
+/* Returns false without memory. */
+static bool add_losses(const struct method_call *m, const uint8_t *root,
+                       Novakms__V1__GetStatusResponse *out) {
+    const struct state_shared *shared = &m->env->shared;
+    const struct state_own own = { shared, root, state_clock_unix_ms(shared->clock, m->now_ms) };
+    struct audit_loss at[AUDIT_LOSS_COUNT_MAX];
+    Novakms__V1__LossReport *report = arena_take(m->arena, sizeof(*report));
+    size_t count = 0;
+    if (report == NULL || audit_gaps_losses(&own, at, &count).err != E_OK) {
+        return false;
+    }
+    novakms__v1__loss_report__init(report);
+    report->losses = arena_take(m->arena, count * sizeof(Novakms__V1__Loss *));
+    for (size_t i = 0; i < count; i++) {
+        const char *cause = at[i].cause == AUDIT_GAP_DATA_LOST       ? "data_lost"
+                            : at[i].cause == AUDIT_GAP_MAJORITY_LOST ? "majority_lost"
+                                                                     : "unknown";
+        Novakms__V1__Loss *loss = arena_take(m->arena, sizeof(*loss));
+        if (loss == NULL || report->losses == NULL) {
+            return false;
+        }
+        novakms__v1__loss__init(loss);
+        loss->cause = (char *)(uintptr_t)cause; /* A response is only read. */
+        loss->id = at[i].id;
+        loss->unix_ms = at[i].unix_ms;
+        loss->backup_unix_ms = at[i].backup_unix_ms;
+        report->losses[report->n_losses++] = loss;
+    }
+    out->loss_report = report;
+    return true;
+}
+
 static const char *cause_of(const struct state_readiness *readiness) {
     if (state_has_standing(readiness, STANDING_BLIND)) {
         return "chain_unknown";
@@ -217,6 +250,7 @@ void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStat
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
         !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, &now, arena, &out) ||
         !add_sources(m->env->shared.sources, arena, &out) ||
+        (now.serving && !add_losses(m, now.master_hash, &out)) ||
         !add_live_members(&m->env->shared, arena, &out)) {
         fail_nomem(call);
         return;

@@ -123,7 +123,10 @@ static RC verify_owner_alone(struct method_call *m, const struct pass_judge *jud
     const struct pass_signed *own = &m->claim.pass.own;
     TRY(rules->never_expires ? OK : pass_check_expiry(own, judge, &m->why));
     const struct rc rc = judge->check_owner(judge->ctx, m->claim.text, own->signature, &m->why);
-    return rc.err != E_DENIED ? rc : FAIL(&m->why, DENIED, "%s", rules->mismatch);
+    const bool is_of_app = judge->app_id != 0 && rules->app_mismatch != NULL;
+    return rc.err != E_DENIED
+               ? rc
+               : FAIL(&m->why, DENIED, "%s", is_of_app ? rules->app_mismatch : rules->mismatch);
 }
 
 static RC accept_delegate(struct method_call *m, const struct wallet *delegate) {

@@ -17,10 +17,11 @@ struct method_signing {
     bool lifts_limits; /* A valid signature gives the connection the limits of an application. */
 
     /* Optional messages. */
-    const char *refusal;     /* The reason in the audit log. */
-    const char *missing;     /* For a request without a signature. */
-    const char *undelegable; /* For a delegate, if there is no scope. */
-    const char *mismatch;    /* For every signer but the owner. Permissions are then ignored. */
+    const char *refusal;      /* The reason in the audit log. */
+    const char *missing;      /* For a request without a signature. */
+    const char *undelegable;  /* For a delegate, if there is no scope. */
+    const char *mismatch;     /* For every signer but the owner. Permissions are then ignored. */
+    const char *app_mismatch; /* Replaces it where an app's owner must sign. */
 };
 
 /* The fields of a request for KMSRegistry's owner. Each may be NULL. */

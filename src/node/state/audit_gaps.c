@@ -170,3 +170,56 @@ RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *
     TRY(list_scope(own, app_id, out));
     return app_id == 0 ? OK : list_scope(own, SCOPE_ALL, out);
 }
+
+/* ---- Losses ---- */
+
+_Static_assert(LISTED_COUNT_MAX + 3 <= AUDIT_LOSS_COUNT_MAX,
+               "three losses have no record of a gap");
+
+static struct audit_loss read_loss(const struct state_own *own, struct span key) {
+    struct audit_gap gap = { 0 };
+    uint64_t id = 0;
+    if (key.len != KEY_BYTES || read_gap(own, key, &gap).err != E_OK ||
+        read_u64(&(struct reader){ key.ptr + KEY_BYTES - sizeof(id), sizeof(id) }, &id).err !=
+            E_OK) {
+        return (struct audit_loss){ .cause = AUDIT_GAP_UNKNOWN };
+    }
+    return (struct audit_loss){ gap.cause, id, gap.to_unix_ms,
+                                gap.from_unix_ms == 0 ? 0 : gap.from_unix_ms + UNWRITTEN_MS };
+}
+
+RC audit_gaps_losses(const struct state_own *own,
+                     struct audit_loss out[static AUDIT_LOSS_COUNT_MAX], size_t *count) {
+    AUTO(arena_close) struct arena arena = { 0 };
+    struct state_store_page page = { 0 };
+    uint64_t undated_unix_ms = 0;
+    *count = 0;
+    /* The node serves before the audit log's writer has recorded a lost majority. */
+    (void)state_store_lock(own->shared->kv);
+    uint64_t unrecorded = replica_loss_number(own->shared->replica);
+    state_store_unlock(own->shared->kv, false);
+    arena_init(&arena, ARENA_BYTES);
+    TRY(state_history_undated_loss(own, &undated_unix_ms));
+    TRY(find_keys(own, SCOPE_ALL, &arena, &page));
+    for (size_t i = 0; i < page.count; i++) {
+        const struct audit_loss loss =
+            read_loss(own, (struct span){ page.entries[i].key, page.entries[i].key_len });
+        const bool is_majority = loss.cause == AUDIT_GAP_MAJORITY_LOST;
+        unrecorded = is_majority && loss.id == unrecorded ? 0 : unrecorded;
+        if (is_majority || loss.cause == AUDIT_GAP_DATA_LOST || loss.cause == AUDIT_GAP_UNKNOWN) {
+            out[(*count)++] = loss;
+        }
+    }
+    /* A large number follows a loss of all nodes, which the wait for a restore has recorded. */
+    if (unrecorded != 0 && (unrecorded <= UINT32_MAX || *count == 0)) {
+        out[(*count)++] = (struct audit_loss){ .cause = AUDIT_GAP_MAJORITY_LOST, .id = unrecorded };
+    }
+    if (undated_unix_ms != 0) {
+        out[(*count)++] =
+            (struct audit_loss){ .cause = AUDIT_GAP_DATA_LOST, .unix_ms = undated_unix_ms };
+    }
+    if (page.more) {
+        out[(*count)++] = (struct audit_loss){ .cause = AUDIT_GAP_UNKNOWN };
+    }
+    return OK;
+}

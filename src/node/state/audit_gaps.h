@@ -32,3 +32,16 @@ RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *
  * precedes every loss, because a complete backup holds the gaps before it. 0 if there was no loss, or one that no
  * complete backup ended, or if a majority was lost before that date. TOO_BIG, NOMEM. */
 RC audit_gaps_survived(const struct state_own *own, uint64_t *unix_ms);
+
+#define AUDIT_LOSS_COUNT_MAX 256u
+
+/* The fields are those of Loss in node.proto. */
+struct audit_loss {
+    enum audit_cause cause; /* DATA_LOST, MAJORITY_LOST or UNKNOWN. */
+    uint64_t id;
+    uint64_t unix_ms;
+    uint64_t backup_unix_ms;
+};
+/* Lists the gaps in which data was lost too, however old they are. TOO_BIG, NOMEM. */
+RC audit_gaps_losses(const struct state_own *own,
+                     struct audit_loss out[static AUDIT_LOSS_COUNT_MAX], size_t *count);

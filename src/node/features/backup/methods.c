@@ -9,7 +9,10 @@ static const struct method_signing taking = { .takes_backups = true,
 static const struct method_signing restoring = {
     .lifts_limits = true,
     .refusal = refusal,
-    .mismatch = "signature: was not made by KMSRegistry's owner for this backup and this selection"
+    .mismatch = "signature: was not made by KMSRegistry's owner for this backup and this selection",
+    .app_mismatch =
+        "signature: was not made by the app's owner for this backup and this selection. On "
+        "AppRegistry, only the app's owner can restore a part of its data: give them the file"
 };
 
 /* The `check` for any request that has a `pass` and a `permission`. */
@@ -29,6 +32,6 @@ METHOD_CHECKED(BackupService_ConfirmBackup, REGISTRY_OWNER, SERVING_NOT_STRANDED
 METHOD_CHECKED(BackupService_ShowBackup, REGISTRY_OWNER_IF_CLAIMED, SERVING_NOT_STRANDED, NOTHING,
                backup_claim_show, DIRECT, backup_show, "show_backup", .works_in_halt = true,
                .signing = &restoring);
-METHOD_CHECKED(BackupService_RestoreBackup, REGISTRY_OWNER, SERVING_NOT_STRANDED, EFFECTS,
+METHOD_CHECKED(BackupService_RestoreBackup, APP_OR_REGISTRY_OWNER, SERVING_NOT_STRANDED, EFFECTS,
                backup_claim_restore, DIRECT, backup_restore, "restore_backup",
                .signing = &restoring);

@@ -65,14 +65,20 @@ static RC claim_restore(struct method_call *m, struct request *r,
     return backup_claim_submit(m, &r->claim, (struct method_signatures){ .pass = pass });
 }
 
-/* ---- Files of retired generations ---- */
+/* ---- Files that custodians must accept ---- */
+
+/* Whoever salvages chooses which chunks count as damaged, and so restores a part of each app's data. */
+static bool is_operators_choice(const struct backup_call *c, uint64_t app_id, bool is_salvage) {
+    return c->service->cfg.shared->is_on_app_registry && app_id == 0 && is_salvage;
+}
 
 /* Returns true if the file's generation or the custodians vouch for it, or approval is off. */
-static bool may_restore(const struct backup_call *c, bool is_accepted) {
+static bool may_restore(const struct backup_call *c, bool is_chosen, bool is_accepted) {
     struct adoption_standing standing;
     keys_generation_standing(c->service->cfg.shared->keys, c->root, clock_mono_ms(), &standing);
     return c->admission == NULL ||
-           adoption_accepts_file(&standing, c->header.secret_hash, is_accepted);
+           ((is_accepted || !is_chosen) &&
+            adoption_accepts_file(&standing, c->header.secret_hash, is_accepted));
 }
 
 /* Call it when all parts are staged. The hash is the node's own, so no client can name another. */
@@ -83,15 +89,25 @@ static RC check_authority(struct backup_call *c, const struct restore_job *job) 
         admission_count_acceptances(c->admission, job->root, job->hash.bytes, c->now_unix_ms,
                                     &tally);
     }
-    if (may_restore(c, tally.approved_until_unix_s != 0)) {
+    const bool is_chosen = is_operators_choice(c, job->claim.terms.app_id, job->salvage_count > 0);
+    if (may_restore(c, is_chosen, tally.approved_until_unix_s != 0)) {
         return OK;
     }
     hex_encode((struct span){ job->hash.bytes, sizeof(job->hash.bytes) }, hash);
-    status_set(&c->why, STATUS_FAILED_PRECONDITION,
-               "the backup's generation %s: %" PRIu32 " custodians must run `novakmsctl approve "
-               "--backup HASH`, with HASH from their own records; %" PRIu32 " accepted 0x%s",
-               c->generation < backup_call_newest(c) ? "is retired" : "may be retired",
-               admission_threshold(c->admission), tally.count, hash);
+    if (is_chosen) {
+        status_set(
+            &c->why, STATUS_FAILED_PRECONDITION,
+            "a salvage restores only a part of the apps' data: use an intact backup, or %" PRIu32
+            " custodians must run `novakmsctl approve --backup HASH`; %" PRIu32 " accepted 0x%s",
+            admission_threshold(c->admission), tally.count, hash);
+    } else {
+        status_set(&c->why, STATUS_FAILED_PRECONDITION,
+                   "the backup's generation %s: %" PRIu32
+                   " custodians must run `novakmsctl approve "
+                   "--backup HASH`, with HASH from their own records; %" PRIu32 " accepted 0x%s",
+                   c->generation < backup_call_newest(c) ? "is retired" : "may be retired",
+                   admission_threshold(c->admission), tally.count, hash);
+    }
     c->why.reason = REASON_APPROVAL_REQUIRED;
     return ERR(DENIED);
 }
@@ -111,8 +127,8 @@ RC backup_claim_show(struct method_call *m, const Novakms__V1__ShowBackupRequest
 
 void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupRequest *in,
                  Novakms__V1__ShowBackupResponse_Closure closure) {
-    (void)in;
     const struct request *r = m->state;
+    const bool is_chosen = is_operators_choice(&r->call, in->app_id, in->salvage != 0);
     Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
     uint8_t hold[REPLICA_HOLD_BYTES];
@@ -120,7 +136,7 @@ void backup_show(const struct method_call *m, const Novakms__V1__ShowBackupReque
     out.summary = &summary;
     out.files_apart_ms_max = state_store_cfg(m->env->shared.kv)->tombstone_retention_ms;
     out.acceptance_threshold =
-        may_restore(&r->call, false) ? 0 : admission_threshold(r->call.admission);
+        may_restore(&r->call, is_chosen, false) ? 0 : admission_threshold(r->call.admission);
     out.is_truncated = !r->end.is_end;
     out.is_data_held = dispatch_is_held(r->call.service->cfg.shared, hold);
     out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
@@ -207,6 +223,8 @@ RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupR
     ENSURE(r != NULL, NOMEM);
     r->in = in;
     TRY(end_check(m, r, read_request(&r->call, r)));
+    /* An operator who could choose the keys could rewind one balance at will. */
+    m->caller.app_id = m->env->shared.is_on_app_registry ? in->app_id : 0;
     return claim_restore(m, r, in->pass);
 }
 

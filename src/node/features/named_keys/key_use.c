@@ -335,3 +335,36 @@ bool key_use_check_length(const char *field, size_t len, size_t bytes_max, struc
                len, bytes_max);
     return false;
 }
+
+enum dispatch_outcome key_use_describe(struct dispatch_call *call, const char *name,
+                                       const struct key_record *record,
+                                       Novakms__V1__KeyInfo **out) {
+    Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
+    Novakms__V1__VersionRun *runs = arena_take(call->arena, record->run_count * sizeof(*runs));
+    Novakms__V1__VersionRun **list =
+        arena_take(call->arena, record->run_count * sizeof(Novakms__V1__VersionRun *));
+    if (info == NULL || runs == NULL || list == NULL) {
+        return dispatch_fail_internal(call, ERR(NOMEM));
+    }
+    for (size_t i = 0; i < record->run_count; i++) {
+        novakms__v1__version_run__init(&runs[i]);
+        runs[i].first_version = record->runs[i].first_version;
+        runs[i].generation = record->runs[i].generation;
+        list[i] = &runs[i];
+    }
+    novakms__v1__key_info__init(info);
+    info->n_runs = record->run_count;
+    info->runs = list;
+    info->enabled_unix_ms = record->enabled_unix_ms;
+    info->disabled_unix_ms = record->disabled_unix_ms;
+    info->name = (char *)(uintptr_t)name; /* A response is only read. */
+    info->type = (Novakms__V1__KeyType)record->type;
+    info->is_public = record->is_public;
+    info->newest_version = record->newest_version;
+    info->lowest_enabled_version = record->lowest_enabled_version;
+    info->generation = key_record_newest_generation(record);
+    info->created_unix_ms = record->created_unix_ms;
+    info->changed_unix_ms = record->changed_unix_ms;
+    *out = info;
+    return DISPATCH_ANSWERED;
+}

@@ -71,3 +71,6 @@ enum dispatch_outcome key_use_derive(const struct key_use *use, const struct nam
                                      struct keys_named_key **out);
 /* Returns true if a field has at most bytes_max bytes. Otherwise INVALID_ARGUMENT. */
 bool key_use_check_length(const char *field, size_t len, size_t bytes_max, struct status *why);
+/* Describes a record. *out lives in the call's arena, and borrows name. */
+enum dispatch_outcome key_use_describe(struct dispatch_call *call, const char *name,
+                                       const struct key_record *record, Novakms__V1__KeyInfo **out);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rows of the methods for named keys (dispatch/method.h). */
+#include "crypto/child_name.h"
 #include "dispatch/checks.h"
 #include "dispatch/signed.h"
 #include "features/named_keys/named_keys.h"
@@ -91,6 +92,13 @@ static enum dispatch_outcome owner_describe_key(struct dispatch_worker *worker,
     return named_keys_describe_key(worker, call, in->request, out);
 }
 
+static RC claim_public_key(struct method_call *m, const Novakms__V1__OwnerGetPublicKeyRequest *in) {
+    const struct owner_claim claim = { .operation = &owner_op_get_public_key,
+                                       .names = child_name_parent(span_str(in->name)),
+                                       .version = in->version };
+    return method_claim_app(m, in->authorization, claim);
+}
+
 static RC claim_list_keys(struct method_call *m, const Novakms__V1__OwnerListKeysRequest *in) {
     const struct owner_claim claim = { .operation = &owner_op_list_keys };
     return method_claim_app(m, in->authorization, claim);
@@ -148,6 +156,8 @@ METHOD_CHECKED(OwnerService_CreateKey, APP_OWNER, SERVING, FAILURES, claim_creat
 METHOD_CHECKED(OwnerService_DescribeKey, APP_OWNER, SERVING, FAILURES, claim_describe_key,
                RESUMABLE, owner_describe_key, "owner_describe_key", .works_in_halt = true,
                .signing = &delegable);
+METHOD_CHECKED(OwnerService_GetPublicKey, APP_OWNER, SERVING, FAILURES, claim_public_key, RESUMABLE,
+               named_keys_get_owned_key, "owner_get_public_key", .signing = &delegable);
 METHOD_CHECKED(OwnerService_ListKeys, APP_OWNER, SERVING, FAILURES, claim_list_keys, RESUMABLE,
                owner_list_keys, "owner_list_keys", .works_in_halt = true, .signing = &delegable);
 METHOD_CHECKED(OwnerService_DisableKey, APP_OWNER, SERVING, FAILURES, claim_disable_key, RESUMABLE,

@@ -27,43 +27,10 @@ static bool check_own_record(struct span name, struct status *why) {
     return dispatch_check_name("name", name, why);
 }
 
-/* *out borrows name. */
-static enum dispatch_outcome describe(struct dispatch_call *call, const char *name,
-                                      const struct key_record *record, Novakms__V1__KeyInfo **out) {
-    Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
-    Novakms__V1__VersionRun *runs = arena_take(call->arena, record->run_count * sizeof(*runs));
-    Novakms__V1__VersionRun **list =
-        arena_take(call->arena, record->run_count * sizeof(Novakms__V1__VersionRun *));
-    if (info == NULL || runs == NULL || list == NULL) {
-        return dispatch_fail_internal(call, ERR(NOMEM));
-    }
-    for (size_t i = 0; i < record->run_count; i++) {
-        novakms__v1__version_run__init(&runs[i]);
-        runs[i].first_version = record->runs[i].first_version;
-        runs[i].generation = record->runs[i].generation;
-        list[i] = &runs[i];
-    }
-    novakms__v1__key_info__init(info);
-    info->n_runs = record->run_count;
-    info->runs = list;
-    info->enabled_unix_ms = record->enabled_unix_ms;
-    info->disabled_unix_ms = record->disabled_unix_ms;
-    info->name = (char *)(uintptr_t)name; /* A response is only read. */
-    info->type = (Novakms__V1__KeyType)record->type;
-    info->is_public = record->is_public;
-    info->newest_version = record->newest_version;
-    info->lowest_enabled_version = record->lowest_enabled_version;
-    info->generation = key_record_newest_generation(record);
-    info->created_unix_ms = record->created_unix_ms;
-    info->changed_unix_ms = record->changed_unix_ms;
-    *out = info;
-    return DISPATCH_ANSWERED;
-}
-
 static enum dispatch_outcome describe_stored(struct dispatch_call *call, const char *name,
                                              struct span bytes, Novakms__V1__KeyInfo **out) {
     struct key_record record = { 0 };
-    return key_use_parse(bytes, &record, &call->why) ? describe(call, name, &record, out)
+    return key_use_parse(bytes, &record, &call->why) ? key_use_describe(call, name, &record, out)
                                                      : DISPATCH_FAILED;
 }
 
@@ -320,7 +287,7 @@ enum dispatch_outcome named_keys_create_key(struct dispatch_worker *worker,
         DISPATCH_TRY(changed.existed ? check_same(&use, in) : DISPATCH_ANSWERED);
         out->created = !changed.existed;
     }
-    return describe(call, in->name, &use.record, &out->key);
+    return key_use_describe(call, in->name, &use.record, &out->key);
 }
 
 /* ---- Reading ---- */
@@ -347,7 +314,7 @@ enum dispatch_outcome named_keys_describe_key(struct dispatch_worker *worker,
             return dispatch_fail_internal(call, rc);
         }
     }
-    return describe(call, in->name, &use.record, &out->key);
+    return key_use_describe(call, in->name, &use.record, &out->key);
 }
 
 enum dispatch_outcome named_keys_list_keys(struct dispatch_worker *worker,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "dispatch/call.h"
+#include "novakms/v1/owner.pb-c.h"
 
 DISPATCH_HANDLER(named_keys_create_key, CreateKeyRequest, CreateKeyResponse);
 DISPATCH_HANDLER(named_keys_describe_key, DescribeKeyRequest, DescribeKeyResponse);
@@ -24,6 +25,7 @@ DISPATCH_HANDLER(named_keys_get_schnorr_key, GetSchnorrKeyRequest, GetSchnorrKey
 DISPATCH_HANDLER(named_keys_compute_mac, ComputeMacRequest, ComputeMacResponse);
 DISPATCH_HANDLER(named_keys_verify_mac, VerifyMacRequest, VerifyMacResponse);
 DISPATCH_HANDLER(named_keys_get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
+DISPATCH_HANDLER(named_keys_get_owned_key, OwnerGetPublicKeyRequest, OwnerGetPublicKeyResponse);
 
 struct named_keys_key_switch {
     const char *name;

@@ -238,15 +238,9 @@ static RC make_statement(const struct dispatch_worker *worker, const struct name
     return public_key_format(id->type, public_key_of(statement), &out->texts);
 }
 
-static enum dispatch_outcome publish(struct key_use *use, uint32_t version,
-                                     Novakms__V1__GetPublicKeyResponse *out) {
-    struct named_key_id id = { 0 };
+static enum dispatch_outcome publish_id(const struct key_use *use, struct named_key_id id,
+                                        Novakms__V1__GetPublicKeyResponse *out) {
     struct keys_named_key *key = NULL;
-    if (named_key_public_len(use->record.type) == 0) {
-        return key_use_fail_type(use, "have a public key");
-    }
-    DISPATCH_TRY(key_use_resolve(use, version));
-    DISPATCH_TRY(key_use_select(use, version, &id));
     DISPATCH_TRY(dispatch_take_turn(use->worker, use->call));
     DISPATCH_TRY(key_use_derive(use, &id, &key));
     struct published *made = arena_take(use->call->arena, sizeof(*made));
@@ -268,6 +262,17 @@ static enum dispatch_outcome publish(struct key_use *use, uint32_t version,
     out->jwk = made->texts.jwk;
     out->address = made->texts.address;
     return DISPATCH_ANSWERED;
+}
+
+static enum dispatch_outcome publish(struct key_use *use, uint32_t version,
+                                     Novakms__V1__GetPublicKeyResponse *out) {
+    struct named_key_id id = { 0 };
+    if (named_key_public_len(use->record.type) == 0) {
+        return key_use_fail_type(use, "have a public key");
+    }
+    DISPATCH_TRY(key_use_resolve(use, version));
+    DISPATCH_TRY(key_use_select(use, version, &id));
+    return publish_id(use, id, out);
 }
 
 enum dispatch_outcome named_keys_get_public_key(struct dispatch_worker *worker,
@@ -300,4 +305,52 @@ enum dispatch_outcome named_keys_get_published_key(struct dispatch_worker *worke
     }
     status_set(&call->why, STATUS_NOT_FOUND, "name: the app has no public key of that name");
     return DISPATCH_FAILED;
+}
+
+/* A version above the record's newest is enabled once it is added, even if all others are disabled. */
+static enum dispatch_outcome publish_declared(const struct key_use *use,
+                                              const Novakms__V1__OwnerGetPublicKeyRequest *in,
+                                              Novakms__V1__GetPublicKeyResponse *out) {
+    struct status *why = &use->call->why;
+    if (!named_key_is_type(in->type) || named_key_public_len((enum named_key_type)in->type) == 0) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "type: a key of this type has no public key");
+        return DISPATCH_FAILED;
+    }
+    if (in->version == 0 || in->version > KEY_RECORD_VERSION_MAX) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "version: must be 1 to %u with a type",
+                   KEY_RECORD_VERSION_MAX);
+        return DISPATCH_FAILED;
+    }
+    const bool exists = use->is_found && in->version <= use->record.newest_version;
+    if (!dispatch_check_generation(in->generation, why) ||
+        (exists && !key_use_check_enabled(&use->record, in->version, why))) {
+        return DISPATCH_FAILED;
+    }
+    const struct named_key_id id = { .app_id = use->call->caller->app_id,
+                                     .name = use->name,
+                                     .type = (enum named_key_type)in->type,
+                                     .generation = in->generation,
+                                     .version = in->version };
+    return publish_id(use, id, out);
+}
+
+enum dispatch_outcome named_keys_get_owned_key(struct dispatch_worker *worker,
+                                               struct dispatch_call *call,
+                                               const Novakms__V1__OwnerGetPublicKeyRequest *in,
+                                               Novakms__V1__OwnerGetPublicKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    const bool is_declared = in->type != NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED;
+    DISPATCH_TRY(is_declared ? key_use_find(&use, true) : key_use_read(&use, true));
+    const struct span parent = child_name_parent(use.name);
+    char *name = arena_take(call->arena, parent.len + 1);
+    out->statement = arena_take(call->arena, sizeof(*out->statement));
+    if (name == NULL || out->statement == NULL) {
+        return dispatch_fail_internal(call, ERR(NOMEM));
+    }
+    memcpy(name, in->name, parent.len);
+    name[parent.len] = '\0';
+    novakms__v1__get_public_key_response__init(out->statement);
+    DISPATCH_TRY(is_declared ? publish_declared(&use, in, out->statement)
+                             : publish(&use, in->version, out->statement));
+    return use.is_found ? key_use_describe(call, name, &use.record, &out->key) : DISPATCH_ANSWERED;
 }

@@ -76,7 +76,7 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["app_registry", "cause", "chain_id", "chain_sources", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "master_secret_hash", "next_secret_hash", "reason", "secret_giver", "secret_origin", "secret_origin_signature", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["app_registry", "cause", "chain_id", "chain_sources", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "loss_report", "master_secret_hash", "next_secret_hash", "reason", "secret_giver", "secret_origin", "secret_origin_signature", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     APP_REGISTRY_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
@@ -89,6 +89,7 @@ class GetStatusResponse(_message.Message):
     GENERATIONS_CONTRACT_FIELD_NUMBER: _ClassVar[int]
     KMS_APP_ID_FIELD_NUMBER: _ClassVar[int]
     LIVE_MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    LOSS_REPORT_FIELD_NUMBER: _ClassVar[int]
     MASTER_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -115,6 +116,7 @@ class GetStatusResponse(_message.Message):
     generations_contract: bytes
     kms_app_id: int
     live_members: _containers.RepeatedCompositeFieldContainer[LiveMember]
+    loss_report: LossReport
     master_secret_hash: bytes
     next_secret_hash: bytes
     reason: str
@@ -129,7 +131,7 @@ class GetStatusResponse(_message.Message):
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ..., secret_origin: _Optional[str] = ..., secret_giver: _Optional[bytes] = ..., secret_origin_signature: _Optional[bytes] = ..., app_registry: _Optional[bytes] = ..., chain_sources: _Optional[_Iterable[_Union[ChainSource, _Mapping]]] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ..., secret_origin: _Optional[str] = ..., secret_giver: _Optional[bytes] = ..., secret_origin_signature: _Optional[bytes] = ..., app_registry: _Optional[bytes] = ..., chain_sources: _Optional[_Iterable[_Union[ChainSource, _Mapping]]] = ..., loss_report: _Optional[_Union[LossReport, _Mapping]] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
@@ -148,6 +150,24 @@ class LiveMember(_message.Message):
     age_ms: int
     wallet: bytes
     def __init__(self, wallet: _Optional[bytes] = ..., age_ms: _Optional[int] = ...) -> None: ...
+
+class Loss(_message.Message):
+    __slots__ = ["backup_unix_ms", "cause", "id", "unix_ms"]
+    BACKUP_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    backup_unix_ms: int
+    cause: str
+    id: int
+    unix_ms: int
+    def __init__(self, cause: _Optional[str] = ..., id: _Optional[int] = ..., unix_ms: _Optional[int] = ..., backup_unix_ms: _Optional[int] = ...) -> None: ...
+
+class LossReport(_message.Message):
+    __slots__ = ["losses"]
+    LOSSES_FIELD_NUMBER: _ClassVar[int]
+    losses: _containers.RepeatedCompositeFieldContainer[Loss]
+    def __init__(self, losses: _Optional[_Iterable[_Union[Loss, _Mapping]]] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ["instance_id", "is_self", "url", "version_id", "wallet"]

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCLVBQoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwSHwoXc2VjcmV0X29yaWdpbl9zaWduYXR1cmUYNCABKAwSFAoMYXBwX3JlZ2lzdHJ5GDUgASgMEi4KDWNoYWluX3NvdXJjZXMYPCADKAsyFy5ub3Zha21zLnYxLkNoYWluU291cmNlIk4KC0NoYWluU291cmNlEgwKBGhvc3QYASABKAkSDQoFc3RhdGUYAiABKAkSDgoGZGV0YWlsGAMgASgJEhIKCmhlYWRfYmxvY2sYBCABKAQiSwoLRGVncmFkYXRpb24SDQoFY2F1c2UYASABKAkSDgoGZGV0YWlsGAIgASgJEg0KBWZhaWxzGAMgASgJEg4KBmFjdGlvbhgEIAEoCSIsCgpMaXZlTWVtYmVyEg4KBndhbGxldBgBIAEoDBIOCgZhZ2VfbXMYAiABKAQiNgoPU3RhdGVtZW50U2lnbmVyEhIKCmdlbmVyYXRpb24YASABKA0SDwoHYWRkcmVzcxgCIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlIiYKFUdldEF0dGVzdGF0aW9uUmVxdWVzdBINCgVub25jZRgBIAEoDCIqChZHZXRBdHRlc3RhdGlvblJlc3BvbnNlEhAKCGRvY3VtZW50GAEgASgMIjYKDUF0dGVzdFJlcXVlc3QSEAoIZG9jdW1lbnQYASABKAwSEwoLbGlmZXRpbWVfbXMYAiABKA0iSQoOQXR0ZXN0UmVzcG9uc2USDgoGdGlja2V0GAEgASgMEhMKC2xpZmV0aW1lX21zGAIgASgNEhIKCmdyYW50X2hhc2gYAyABKAwyzwIKC05vZGVTZXJ2aWNlEk0KCUdldFN0YXR1cxIcLm5vdmFrbXMudjEuR2V0U3RhdHVzUmVxdWVzdBodLm5vdmFrbXMudjEuR2V0U3RhdHVzUmVzcG9uc2UiA5ACARJNCglMaXN0Tm9kZXMSHC5ub3Zha21zLnYxLkxpc3ROb2Rlc1JlcXVlc3QaHS5ub3Zha21zLnYxLkxpc3ROb2Rlc1Jlc3BvbnNlIgOQAgESXAoOR2V0QXR0ZXN0YXRpb24SIS5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVxdWVzdBoiLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXNwb25zZSIDkAIBEkQKBkF0dGVzdBIZLm5vdmFrbXMudjEuQXR0ZXN0UmVxdWVzdBoaLm5vdmFrbXMudjEuQXR0ZXN0UmVzcG9uc2UiA5ACAWIGcHJvdG8z");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKCBgoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwSHwoXc2VjcmV0X29yaWdpbl9zaWduYXR1cmUYNCABKAwSFAoMYXBwX3JlZ2lzdHJ5GDUgASgMEi4KDWNoYWluX3NvdXJjZXMYPCADKAsyFy5ub3Zha21zLnYxLkNoYWluU291cmNlEisKC2xvc3NfcmVwb3J0GEYgASgLMhYubm92YWttcy52MS5Mb3NzUmVwb3J0Ii4KCkxvc3NSZXBvcnQSIAoGbG9zc2VzGAEgAygLMhAubm92YWttcy52MS5Mb3NzIkoKBExvc3MSDQoFY2F1c2UYASABKAkSCgoCaWQYAiABKAQSDwoHdW5peF9tcxgDIAEoBBIWCg5iYWNrdXBfdW5peF9tcxgEIAEoBCJOCgtDaGFpblNvdXJjZRIMCgRob3N0GAEgASgJEg0KBXN0YXRlGAIgASgJEg4KBmRldGFpbBgDIAEoCRISCgpoZWFkX2Jsb2NrGAQgASgEIksKC0RlZ3JhZGF0aW9uEg0KBWNhdXNlGAEgASgJEg4KBmRldGFpbBgCIAEoCRINCgVmYWlscxgDIAEoCRIOCgZhY3Rpb24YBCABKAkiLAoKTGl2ZU1lbWJlchIOCgZ3YWxsZXQYASABKAwSDgoGYWdlX21zGAIgASgEIjYKD1N0YXRlbWVudFNpZ25lchISCgpnZW5lcmF0aW9uGAEgASgNEg8KB2FkZHJlc3MYAiABKAwiYgoPRGF0YVN0b3JlU3RhdHVzEhIKCm5hbWVzcGFjZXMYASABKAQSEgoKdG90YWxfa2V5cxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBBISCgp0b21ic3RvbmVzGAQgASgEIhIKEExpc3ROb2Rlc1JlcXVlc3QiXQoETm9kZRIOCgZ3YWxsZXQYASABKAwSEwoLaW5zdGFuY2VfaWQYAiABKAQSEgoKdmVyc2lvbl9pZBgDIAEoBBILCgN1cmwYBCABKAkSDwoHaXNfc2VsZhgFIAEoCCI0ChFMaXN0Tm9kZXNSZXNwb25zZRIfCgVub2RlcxgBIAMoCzIQLm5vdmFrbXMudjEuTm9kZSImChVHZXRBdHRlc3RhdGlvblJlcXVlc3QSDQoFbm9uY2UYASABKAwiKgoWR2V0QXR0ZXN0YXRpb25SZXNwb25zZRIQCghkb2N1bWVudBgBIAEoDCI2Cg1BdHRlc3RSZXF1ZXN0EhAKCGRvY3VtZW50GAEgASgMEhMKC2xpZmV0aW1lX21zGAIgASgNIkkKDkF0dGVzdFJlc3BvbnNlEg4KBnRpY2tldBgBIAEoDBITCgtsaWZldGltZV9tcxgCIAEoDRISCgpncmFudF9oYXNoGAMgASgMMs8CCgtOb2RlU2VydmljZRJNCglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlIgOQAgESTQoJTGlzdE5vZGVzEhwubm92YWttcy52MS5MaXN0Tm9kZXNSZXF1ZXN0Gh0ubm92YWttcy52MS5MaXN0Tm9kZXNSZXNwb25zZSIDkAIBElwKDkdldEF0dGVzdGF0aW9uEiEubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlcXVlc3QaIi5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVzcG9uc2UiA5ACARJECgZBdHRlc3QSGS5ub3Zha21zLnYxLkF0dGVzdFJlcXVlc3QaGi5ub3Zha21zLnYxLkF0dGVzdFJlc3BvbnNlIgOQAgFiBnByb3RvMw");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -206,6 +206,13 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
    * @generated from field: repeated novakms.v1.ChainSource chain_sources = 60;
    */
   chainSources: ChainSource[];
+
+  /**
+   * Absent if the node does not serve, and up to release 0.5.0.
+   *
+   * @generated from field: novakms.v1.LossReport loss_report = 70;
+   */
+  lossReport?: LossReport;
 };
 
 /**
@@ -214,6 +221,69 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
  */
 export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_node, 1);
+
+/**
+ * The occasions on which the cluster may have lost acknowledged writes. Believe it only of a node that has proved
+ * your signer. An operator who splits the voters can lose writes without a record.
+ *
+ * @generated from message novakms.v1.LossReport
+ */
+export type LossReport = Message<"novakms.v1.LossReport"> & {
+  /**
+   * At most 256, in no order.
+   *
+   * @generated from field: repeated novakms.v1.Loss losses = 1;
+   */
+  losses: Loss[];
+};
+
+/**
+ * Describes the message novakms.v1.LossReport.
+ * Use `create(LossReportSchema)` to create a new message.
+ */
+export const LossReportSchema: GenMessage<LossReport> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 2);
+
+/**
+ * @generated from message novakms.v1.Loss
+ */
+export type Loss = Message<"novakms.v1.Loss"> & {
+  /**
+   * "data_lost" (a full restore, or a resume without one), "majority_lost", or "unknown" if the node cannot list or
+   * read a record. Later releases may add causes.
+   *
+   * @generated from field: string cause = 1;
+   */
+  cause: string;
+
+  /**
+   * Tells apart the losses of one cause. It is the same on all nodes.
+   *
+   * @generated from field: uint64 id = 2;
+   */
+  id: bigint;
+
+  /**
+   * When the cluster went on without the writes. 0: not known, or not yet.
+   *
+   * @generated from field: uint64 unix_ms = 3;
+   */
+  unixMs: bigint;
+
+  /**
+   * The date of the complete backup that was restored, or 0.
+   *
+   * @generated from field: uint64 backup_unix_ms = 4;
+   */
+  backupUnixMs: bigint;
+};
+
+/**
+ * Describes the message novakms.v1.Loss.
+ * Use `create(LossSchema)` to create a new message.
+ */
+export const LossSchema: GenMessage<Loss> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 3);
 
 /**
  * An RPC server whose responses the node counts as votes.
@@ -253,7 +323,7 @@ export type ChainSource = Message<"novakms.v1.ChainSource"> & {
  * Use `create(ChainSourceSchema)` to create a new message.
  */
 export const ChainSourceSchema: GenMessage<ChainSource> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 2);
+  messageDesc(file_novakms_v1_node, 4);
 
 /**
  * @generated from message novakms.v1.Degradation
@@ -291,7 +361,7 @@ export type Degradation = Message<"novakms.v1.Degradation"> & {
  * Use `create(DegradationSchema)` to create a new message.
  */
 export const DegradationSchema: GenMessage<Degradation> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 3);
+  messageDesc(file_novakms_v1_node, 5);
 
 /**
  * @generated from message novakms.v1.LiveMember
@@ -315,7 +385,7 @@ export type LiveMember = Message<"novakms.v1.LiveMember"> & {
  * Use `create(LiveMemberSchema)` to create a new message.
  */
 export const LiveMemberSchema: GenMessage<LiveMember> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 4);
+  messageDesc(file_novakms_v1_node, 6);
 
 /**
  * @generated from message novakms.v1.StatementSigner
@@ -339,7 +409,7 @@ export type StatementSigner = Message<"novakms.v1.StatementSigner"> & {
  * Use `create(StatementSignerSchema)` to create a new message.
  */
 export const StatementSignerSchema: GenMessage<StatementSigner> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 5);
+  messageDesc(file_novakms_v1_node, 7);
 
 /**
  * @generated from message novakms.v1.DataStoreStatus
@@ -375,7 +445,7 @@ export type DataStoreStatus = Message<"novakms.v1.DataStoreStatus"> & {
  * Use `create(DataStoreStatusSchema)` to create a new message.
  */
 export const DataStoreStatusSchema: GenMessage<DataStoreStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 6);
+  messageDesc(file_novakms_v1_node, 8);
 
 /**
  * @generated from message novakms.v1.ListNodesRequest
@@ -388,7 +458,7 @@ export type ListNodesRequest = Message<"novakms.v1.ListNodesRequest"> & {
  * Use `create(ListNodesRequestSchema)` to create a new message.
  */
 export const ListNodesRequestSchema: GenMessage<ListNodesRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 7);
+  messageDesc(file_novakms_v1_node, 9);
 
 /**
  * @generated from message novakms.v1.Node
@@ -427,7 +497,7 @@ export type Node = Message<"novakms.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 8);
+  messageDesc(file_novakms_v1_node, 10);
 
 /**
  * @generated from message novakms.v1.ListNodesResponse
@@ -444,7 +514,7 @@ export type ListNodesResponse = Message<"novakms.v1.ListNodesResponse"> & {
  * Use `create(ListNodesResponseSchema)` to create a new message.
  */
 export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 9);
+  messageDesc(file_novakms_v1_node, 11);
 
 /**
  * @generated from message novakms.v1.GetAttestationRequest
@@ -464,7 +534,7 @@ export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> 
  * Use `create(GetAttestationRequestSchema)` to create a new message.
  */
 export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 10);
+  messageDesc(file_novakms_v1_node, 12);
 
 /**
  * @generated from message novakms.v1.GetAttestationResponse
@@ -483,7 +553,7 @@ export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"
  * Use `create(GetAttestationResponseSchema)` to create a new message.
  */
 export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 11);
+  messageDesc(file_novakms_v1_node, 13);
 
 /**
  * @generated from message novakms.v1.AttestRequest
@@ -511,7 +581,7 @@ export type AttestRequest = Message<"novakms.v1.AttestRequest"> & {
  * Use `create(AttestRequestSchema)` to create a new message.
  */
 export const AttestRequestSchema: GenMessage<AttestRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 12);
+  messageDesc(file_novakms_v1_node, 14);
 
 /**
  * @generated from message novakms.v1.AttestResponse
@@ -544,7 +614,7 @@ export type AttestResponse = Message<"novakms.v1.AttestResponse"> & {
  * Use `create(AttestResponseSchema)` to create a new message.
  */
 export const AttestResponseSchema: GenMessage<AttestResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 13);
+  messageDesc(file_novakms_v1_node, 15);
 
 /**
  * @generated from service novakms.v1.NodeService
