@@ -142,6 +142,7 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
         client_set_persistent(u->client, true);
         u->serving_cb(u->ctx);
     }
+    agent_losses_poll(&u->losses, u->client);
     warn_if_stale(client_members(u->client));
     u->pause_ms = PAUSE_MS_MIN;
     probe_in(u, PROBE_MS);

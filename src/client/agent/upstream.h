@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "agent/key_state.h"
+#include "agent/losses.h"
 #include "agent/options.h"
 #include "libnovakms/app/keeper.h"
 #include "libnovakms/call/raw.h"
@@ -56,6 +57,7 @@ struct agent_upstream {
     uv_timer_t timer;       /* Until the next probe; stopped during one. */
     uint32_t pause_ms;
     uint64_t repeat_at_ms; /* When an attesting agent logs an outage again. */
+    struct agent_losses losses;
     size_t call_count;
     size_t held_bytes;
 };

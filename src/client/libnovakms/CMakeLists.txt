@@ -2,7 +2,7 @@ nova_module(libnovakms
   SOURCES client.c
           api/address.c api/defaults.c api/key_ops.c api/ops.c api/result.c api/statement.c
           app/app_file.c app/app_key.c app/app_notes.c app/app_statement.c app/connect.c app/guard.c app/keeper.c
-          app/users.c
+          app/loss.c app/users.c
           attest/attester.c attest/enclave.c attest/evidence.c
           call/call.c call/idempotency.c call/older.c call/order.c call/policy.c call/raw.c call/start.c
           connection/credential.c connection/dev.c connection/identity.c connection/members.c connection/pin.c

@@ -3,6 +3,7 @@
  * to public results, as ops.c does for novakms.h. */
 #include "crypto/child_name.h"
 #include "libnovakms/api/ops.h"
+#include "libnovakms/app/app_statement.h"
 #include "libnovakms/novakms_children.h"
 #include "novakms/v1/keys.pb-c.h"
 
@@ -511,27 +512,13 @@ static bool read_public_key(struct client_result *r, const ProtobufCMessage *in,
                             struct novakms_stamp *highest) {
     (void)highest;
     const Novakms__V1__GetPublicKeyResponse *m = (const Novakms__V1__GetPublicKeyResponse *)in;
-    const bool is_long = strlen(m->name) >= NOVAKMS_NAME_BYTES;
-    if (m->kms_registry.len != NOVAKMS_WALLET_BYTES ||
-        (is_long && !child_name_is_key(span_str(m->name))) || m->public_key.len == 0 ||
-        m->public_key.len > NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
-        m->signature.len != NOVAKMS_SIGNATURE_BYTES) {
-        return reject(r, "the node's response has a malformed statement");
-    }
     struct novakms_statement *s = client_result_array(r, 1, sizeof(*s));
     if (s == NULL) {
         return false;
     }
-    *s = (struct novakms_statement){ .chain_id = m->chain_id,
-                                     .generation = m->generation,
-                                     .app_id = m->app_id,
-                                     .type = (enum novakms_key_type)m->type,
-                                     .version = m->version,
-                                     .public_key_len = m->public_key.len };
-    take_wallet(s->kms_registry, m->kms_registry);
-    text_copy(is_long ? NOVAKMS_NAME_OMITTED : m->name, s->name, sizeof(s->name));
-    memcpy(s->public_key, m->public_key.data, m->public_key.len);
-    memcpy(s->signature, m->signature.data, sizeof(s->signature));
+    if (!app_statement_of_response(m, s)) {
+        return reject(r, "the node's response has a malformed statement");
+    }
     r->public.statement = s;
     r->public.public_key = (struct novakms_span){ s->public_key, s->public_key_len };
     r->public.key_type = (uint32_t)m->type;

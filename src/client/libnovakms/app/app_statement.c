@@ -30,6 +30,28 @@ RC app_statement_expect(const struct app_file *file, const char *name, uint32_t 
     return OK;
 }
 
+bool app_statement_of_response(const Novakms__V1__GetPublicKeyResponse *m,
+                               struct novakms_statement *s) {
+    const bool is_long = strlen(m->name) >= NOVAKMS_NAME_BYTES;
+    if (m->kms_registry.len != NOVAKMS_WALLET_BYTES ||
+        (is_long && !child_name_is_key(span_str(m->name))) || m->public_key.len == 0 ||
+        m->public_key.len > NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
+        m->signature.len != NOVAKMS_SIGNATURE_BYTES) {
+        return false;
+    }
+    *s = (struct novakms_statement){ .chain_id = m->chain_id,
+                                     .generation = m->generation,
+                                     .app_id = m->app_id,
+                                     .type = (enum novakms_key_type)m->type,
+                                     .version = m->version,
+                                     .public_key_len = m->public_key.len };
+    memcpy(s->kms_registry, m->kms_registry.data, sizeof(s->kms_registry));
+    text_copy(is_long ? NOVAKMS_NAME_OMITTED : m->name, s->name, sizeof(s->name));
+    memcpy(s->public_key, m->public_key.data, m->public_key.len);
+    memcpy(s->signature, m->signature.data, sizeof(s->signature));
+    return true;
+}
+
 RC app_statement_match(const struct named_key_id *expected,
                        const struct novakms_statement *statement, struct status *why) {
     const enum named_key_type type = (enum named_key_type)statement->type;

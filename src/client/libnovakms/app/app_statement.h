@@ -12,3 +12,6 @@ RC app_statement_expect(const struct app_file *file, const char *name, uint32_t 
 /* BAD_AUTH, with *why, unless the statement has the expected type, version and generation. Checks no signature. */
 RC app_statement_match(const struct named_key_id *expected,
                        const struct novakms_statement *statement, struct status *why);
+/* Copies a node's statement to *s. Returns false if it is malformed. Checks no signature. */
+bool app_statement_of_response(const Novakms__V1__GetPublicKeyResponse *m,
+                               struct novakms_statement *s);

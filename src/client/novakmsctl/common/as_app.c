@@ -8,11 +8,10 @@
 #include "base/text.h"
 #include "libnovakms/app/connect.h"
 #include "libnovakms/connection/pin.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/trust/trust.h"
-
-#define PARENTS "../../../../../../../../"
 
 /* ---- The cluster ---- */
 
@@ -38,6 +37,9 @@ enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o) {
         return CTL_USAGE;
     }
     o->app_id = file->app_id;
+    if (ctl_pin_is_required(file)) {
+        ctl_pin_set(file);
+    }
     if (ctl_is_development(where)) {
         where->chain_id =
             where->chain_id != 0 || where->dev_dir != NULL ? where->chain_id : file->chain_id;
@@ -113,11 +115,6 @@ void ctl_require_pinned_signer(struct novakms *client, const struct app_file *fi
     client_set_pin(client, &(struct client_pin){ file->signer, file->signer_generation, 0 });
 }
 
-static enum ctl_exit call_pinned(const struct ctl_options *o, struct novakms *client) {
-    ctl_require_pinned_signer(client, &running.file);
-    return running.call(o, client);
-}
-
 static enum ctl_exit read_and_aim(struct ctl_options *o) {
     const struct novakms_cfg cfg = cli_where_cfg(&o->where);
     const struct ctl_options given = *o;
@@ -139,12 +136,16 @@ static enum ctl_exit run_with_file(const struct ctl_options *o, ctl_call_fn call
                                    enum ctl_identity_use identity, bool is_strict) {
     struct ctl_options aimed = *o;
     CTL_TRY(read_and_aim(&aimed));
+    if (running.file.is_bound && o->command->changes_app) {
+        ctl_app_announce(o->app.path, running.file.app_id);
+    }
+    if (is_strict || identity == CTL_IDENTITY_CALLS) {
+        ctl_pin_set(&running.file);
+    }
     running.call = call;
     if (identity == CTL_IDENTITY_CALLS) {
         aimed.app_id = 0;
         call = call_guarded;
-    } else if (is_strict || running.file.format == APP_FILE_FORMAT_ATTESTED) {
-        call = call_pinned;
     }
     return ctl_run_call(&aimed, call, identity);
 }
@@ -159,17 +160,33 @@ enum ctl_exit ctl_run_as_app(const struct ctl_options *o, ctl_call_fn call,
     return code;
 }
 
-/* Returns the path of a nearby file that is new enough to be used unasked, or NULL. */
-static const char *find_own_file(const struct ctl_options *o) {
+static bool requires_pin(const char *path) {
     AUTO(app_file_close) struct app_file file = { 0 };
-    const char *path = ctl_is_development(&o->where) ? NULL : ctl_nearby_read(&file);
-    const bool is_own = file.is_bound && (o->app_id == 0 || o->app_id == file.app_id);
-    return is_own && file.format == APP_FILE_FORMAT_ATTESTED ? path : NULL;
+    struct status why = { 0 };
+    struct stat info; /* A pipe can be read only once. */
+    return path != NULL && stat(path, &info) == 0 && S_ISREG(info.st_mode) &&
+           app_file_read(path, &file, &why).err == E_OK && ctl_pin_is_required(&file);
+}
+
+enum ctl_exit ctl_app_complete(struct ctl_options *o, bool *is_owned) {
+    AUTO(app_file_close) struct app_file nearest = { 0 };
+    const char *path = o->app.path;
+    *is_owned = false;
+    if (ctl_is_development(&o->where)) {
+        return CTL_DONE;
+    }
+    if (path == NULL && ctl_nearby_read(&nearest) != NULL && ctl_pin_is_required(&nearest)) {
+        CTL_TRY(ctl_app_choose(o, o->command->changes_app ? CTL_APP_WRITES : CTL_APP_READS, &path));
+    }
+    *is_owned = requires_pin(path);
+    o->app.path = *is_owned ? path : o->app.path;
+    return CTL_DONE;
 }
 
 enum ctl_exit ctl_run_as_owner(const struct ctl_options *o, ctl_call_fn call, bool is_strict) {
     struct ctl_options filled = *o;
-    filled.app.path = o->app.path != NULL ? o->app.path : find_own_file(o);
+    bool is_owned = false;
+    CTL_TRY(ctl_app_complete(&filled, &is_owned));
     if (filled.app.path == NULL) {
         return ctl_run_call(o, call, CTL_IDENTITY_SIGNS);
     }
@@ -178,41 +195,8 @@ enum ctl_exit ctl_run_as_owner(const struct ctl_options *o, ctl_call_fn call, bo
     return code;
 }
 
-/* ---- A file nearby ---- */
-
-/* Returns the path of a name in the directory that is `depth` levels up, in static memory. */
-static const char *path_above(size_t depth, const char *name) {
-    static char path[sizeof(PARENTS CTL_APP_DEFAULT_PATH)];
-    const size_t len = depth * strlen("../");
-    memcpy(path, PARENTS, sizeof(PARENTS));
-    text_copy(name, path + len, sizeof(path) - len);
-    return path;
-}
-
-const char *ctl_nearby_read(struct app_file *out) {
-    struct stat info;
-    struct status why = { 0 };
-    *out = (struct app_file){ 0 };
-    for (size_t depth = 0; depth <= strlen(PARENTS) / strlen("../"); depth++) {
-        /* A file in a shared directory, such as /tmp, is not this project's. */
-        if (depth > 0 &&
-            (stat(path_above(depth, "."), &info) != 0 || (info.st_mode & S_IWOTH) != 0)) {
-            break;
-        }
-        const char *path = path_above(depth, CTL_APP_DEFAULT_PATH);
-        if (stat(path, &info) == 0 && S_ISREG(info.st_mode)) {
-            return app_file_read(path, out, &why).err == E_OK ? path : NULL;
-        }
-        if (stat(path_above(depth, ".git"), &info) == 0) {
-            break;
-        }
-    }
-    return NULL;
-}
-
-const char *ctl_nearby_declaring(const char *name) {
-    AUTO(app_file_close) struct app_file file = { 0 };
-    const char *path = ctl_nearby_read(&file);
-    const struct span parent = { (const uint8_t *)name, strcspn(name, "@#") };
-    return path != NULL && app_file_find(&file, parent) != NULL ? path : NULL;
+enum ctl_exit ctl_run_for_app_or_cluster(const struct ctl_options *o) {
+    return o->app_id != 0 || o->app.path != NULL
+               ? ctl_run_as_owner(o, o->command->call, true)
+               : ctl_run_call(o, o->command->call, CTL_IDENTITY_SIGNS);
 }

@@ -3,33 +3,30 @@
  * an exit code have printed any error. One thread. */
 #pragma once
 
-#include "libnovakms/app/app_file.h"
+#include "novakmsctl/common/app_choice.h"
 #include "novakmsctl/common/command.h"
-
-#define CTL_APP_DEFAULT_PATH "novakms.app"
 
 /* Returns true if the options name development nodes. A node has no say in that. */
 bool ctl_is_development(const struct cli_where *where);
-/* Makes *o name the cluster of a bound file, and refuses options that name another. Call it once. */
+/* Makes *o name the cluster of a bound file, and refuses options that name another. On AppRegistry, later calls
+ * go only to nodes that prove the file's signer (app_pin.h). Call it once. */
 enum ctl_exit ctl_app_aim(const struct app_file *file, struct ctl_options *o);
 
 /* Like ctl_run_call, with the file of --app, if that is given. The file supplies the cluster, and the app id of calls
  * that are anonymous. The application's own calls pass its pin, guard and keeper, as in novakms_connect. */
 enum ctl_exit ctl_run_as_app(const struct ctl_options *o, ctl_call_fn call,
                              enum ctl_identity_use identity);
-/* Runs a call that an owner or a delegate signs. With a file, each connection must first prove the file's signer.
- * Without --app, it uses a nearby file of format 2 that is of the application.
+/* Sets o->app.path as ctl_app_choose does, but only to a file that requires its pin. No other is used unasked.
+ * *is_owned: the file, chosen or given, is of an application for which only an enclave or the owner can act. */
+enum ctl_exit ctl_app_complete(struct ctl_options *o, bool *is_owned);
+/* Runs a call that an owner or a delegate signs, with the file of ctl_app_complete.
  *
- * is_strict: that holds for format 1 too. Nodes of 0.4.0 prove a signer only to an application, so a command that
- * had --app in that release asks only under format 2. What a node says of itself never matters. */
+ * is_strict: nodes must prove the file's signer on the platform too. Nodes of 0.4.0 prove a signer only to an
+ * application, so a command that had --app in that release does not ask there. */
 enum ctl_exit ctl_run_as_owner(const struct ctl_options *o, ctl_call_fn call, bool is_strict);
+/* A ctl_command.run for a signed `call` that is an owner's with --app or --app-id, and otherwise the cluster's. */
+enum ctl_exit ctl_run_for_app_or_cluster(const struct ctl_options *o);
 /* Makes a client without a connection require that proof. */
 void ctl_require_pinned_signer(struct novakms *client, const struct app_file *file);
 /* During such a call, returns the file, borrowed; otherwise NULL. */
 const struct app_file *ctl_running_app(void);
-
-/* Reads the nearest file of the default name, in the working directory or above it within a repository. Returns its
- * path in static memory, or NULL if there is no valid one. The caller closes *out in any case. */
-const char *ctl_nearby_read(struct app_file *out);
-/* Returns that path only if the file declares the key. The name may have a selector or a context. */
-const char *ctl_nearby_declaring(const char *name);

@@ -82,6 +82,7 @@ struct ctl_command {
     bool warns_of_fork; /* After its result, which is that of one branch. */
     bool refuses_fork;  /* It calls ctl_require_one_branch. Both kinds have CTL_LINE_USE. */
     bool has_secret_operand; /* An unknown option may be that operand, so it is not echoed. */
+    bool changes_app; /* It names its application file, and takes none from a parent directory. */
     bool is_about_named_key; /* --version never means the program's version. */
     bool shows_public_key;   /* --format may be pem, jwk or address. */
     bool

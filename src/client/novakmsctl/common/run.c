@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/authorize.h"
@@ -32,6 +33,15 @@ static bool check_where(const struct ctl_options *o, bool needs_identity) {
     return true;
 }
 
+static enum ctl_exit call_screened(const struct ctl_options *o, ctl_call_fn call,
+                                   enum ctl_identity_use identity, struct novakms *client) {
+    if (o->signer != NULL && (o->command->warns_of_fork || o->command->refuses_fork)) {
+        CTL_TRY(ctl_keep_to_line(o, client));
+    }
+    CTL_TRY(ctl_pin_apply(o, identity, client));
+    return call(o, client);
+}
+
 enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
                            enum ctl_identity_use identity) {
     const enum ctl_exit decided = ctl_trust_decide(o);
@@ -57,12 +67,7 @@ enum ctl_exit ctl_run_call(const struct ctl_options *o, ctl_call_fn call,
         return ctl_report(&failed);
     }
     ctl_tell_warning(error);
-    const bool names_line =
-        o->signer != NULL && (o->command->warns_of_fork || o->command->refuses_fork);
-    enum ctl_exit exit = names_line ? ctl_keep_to_line(o, client) : CTL_DONE;
-    if (exit == CTL_DONE) {
-        exit = call(o, client);
-    }
+    enum ctl_exit exit = call_screened(o, call, identity, client);
     if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));

@@ -16,10 +16,13 @@
     { .name = "permission" }, CTL_SIGNING_USES, { .name = "issued" }
 #define CTL_OWNER_FILE_USE \
     { .name = "app", .help = "Use only nodes that prove this application file's signer. " \
-                             "Default: a nearby novakms.app of format 2." }
+                             "Default: on AppRegistry, novakms.app." }
 #define CTL_LINE_USE \
     { .name = "signer", .operand = "N=0x...", \
       .help = "Use only nodes whose newest generation is N, and which prove this signer of it." }
+#define CTL_PIN_USE \
+    { .name = "signer", .operand = "N=0x...", \
+      .help = "In place of --app: use only nodes that prove this signer of generation N." }
 #define CTL_CUSTODIAN_USES \
     { .name = "identity", .help = "The file with the custodian's age identity." }, \
     { .name = "recipient" }

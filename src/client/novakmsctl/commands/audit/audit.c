@@ -14,6 +14,7 @@
 #include "formats/public_key.h"
 #include "novakmsctl/commands/audit/audit_gaps.h"
 #include "novakmsctl/commands/audit/audit_print.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
@@ -321,10 +322,13 @@ static bool authorize(struct session *s, enum ctl_exit *code) {
     }
     const struct ctl_connection connection = { .cfg = cli_where_cfg(&s->o->where) };
     struct novakms_result failed = { 0 };
-    failed.code = s->app_client != NULL
-                      ? NOVAKMS_OK
-                      : ctl_connect(s->o->trust, &connection, &s->app_client, failed.text);
-    *code = failed.code == NOVAKMS_OK ? CTL_DONE : ctl_report(&failed);
+    if (s->app_client != NULL) {
+        *code = CTL_DONE;
+        return true;
+    }
+    failed.code = ctl_connect(s->o->trust, &connection, &s->app_client, failed.text);
+    *code = failed.code == NOVAKMS_OK ? ctl_pin_apply(s->o, CTL_IDENTITY_CALLS, s->app_client)
+                                      : ctl_report(&failed);
     return *code == CTL_DONE;
 }
 

@@ -3,7 +3,6 @@
 #include "novakmsctl/commands/audit/audit.h"
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/common/as_app.h"
-#include "novakmsctl/common/run.h"
 #include "novakmsctl/common/shared_options.h"
 
 static const struct cli_option options[] = {
@@ -25,11 +24,7 @@ static const struct cli_option options[] = {
 };
 
 static enum ctl_exit run_audit(const struct ctl_options *o) {
-    if (o->file != NULL) {
-        return ctl_audit_file(o);
-    }
-    return o->app_id != 0 || o->app.path != NULL ? ctl_run_as_owner(o, ctl_audit, true)
-                                                 : ctl_run_call(o, ctl_audit, CTL_IDENTITY_SIGNS);
+    return o->file != NULL ? ctl_audit_file(o) : ctl_run_for_app_or_cluster(o);
 }
 
 static const struct ctl_option_use audit_options[] = {
@@ -58,6 +53,7 @@ static const struct ctl_command commands[] = {
         .options = audit_options,
         .option_sets = CTL_CALLER_OPTIONS,
         .run = run_audit,
+        .call = ctl_audit,
         .halt_s_max = CTL_HALT_S_SERVICE,
     },
 };

@@ -230,16 +230,7 @@ static enum ctl_exit report(const struct restoring *r, const struct novakms_resu
                  "chunks of this one.",
                  has_several(r->o) ? " from this file" : "");
     }
-    if (result->reason == REASON_APPROVAL_REQUIRED) {
-        ctl_warn("Each node counts only the acceptances that reached it, and has none from before "
-                 "it got the master secret. If enough custodians have accepted already, have all "
-                 "of them repeat their command, or name another node with --server.");
-    }
-    if (strstr(result->text, "not made by KMSRegistry's owner") != NULL) {
-        ctl_warn("An application's owner cannot sign a restore: ask the cluster's operator to run "
-                 "this command. If KMSRegistry's owner did sign, use the same file, keys and "
-                 "options as for the signature.");
-    }
+    ctl_restore_advise(result);
     return code;
 }
 
@@ -363,10 +354,13 @@ static bool fill_random(uint8_t *bytes, size_t len) {
  * restore that lacks them is refused with their count. */
 static enum ctl_exit tell_acceptance(struct restoring *r) {
     if (r->acceptance_threshold != 0) {
-        ctl_warn("%s is of a generation that is or may be retired. The node restores it only after "
+        ctl_warn("%s %s. The node restores it only after "
                  "%" PRIu32 " custodians have each run `novakmsctl approve --backup HASH "
                  "--identity KEY --text SHARE_TEXT`, with HASH from their own records.",
-                 r->path, r->acceptance_threshold);
+                 r->path,
+                 r->o->backup.salvage ? "needs the custodians' acceptance for a salvage"
+                                      : "is of a generation that is or may be retired",
+                 r->acceptance_threshold);
     }
     return CTL_DONE;
 }
@@ -638,8 +632,12 @@ static enum ctl_exit order_files(struct files *files) {
 /* Returns true if all files' texts are signed. */
 static bool sign(const struct files *files, const struct ctl_options *o, enum ctl_exit *code) {
     const struct backup_claim *first = &files->at[0]->claim;
-    const struct ctl_app cluster = { .kms_registry = first->kms_registry };
-    struct ctl_authorization a = ctl_authorization_begin(o, &cluster, first->chain_id);
+    struct ctl_app signer = { .kms_registry = first->kms_registry };
+    *code = ctl_restore_find_signer(o, files->at[0]->client, &signer);
+    if (*code != CTL_DONE) {
+        return false;
+    }
+    struct ctl_authorization a = ctl_authorization_begin(o, &signer, first->chain_id);
     struct ctl_text texts[CTL_OPERAND_COUNT_MAX] = { 0 };
     uint64_t nonce = o->backup.nonce;
     if (o->request != NULL || o->submitted != NULL) {

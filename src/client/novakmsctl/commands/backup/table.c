@@ -4,6 +4,7 @@
 #include "formats/permission.h"
 #include "novakmsctl/commands/backup/backup.h"
 #include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/shared_options.h"
 #include "novakmsctl/signing/authorize.h"
 
@@ -44,6 +45,8 @@ static const struct ctl_option_use backup_options[] = {
 static const struct ctl_option_use restore_options[] = {
     { .name = "app-id",
       .help = "Restore only this application's keys, in a cluster that serves data." },
+    { .name = "app",
+      .help = "Likewise, for this file's application, on a node that proves its signer." },
     { .name = "prefix" },
     { .name = "key-format", .help = "How KEY and --prefix are read. Default raw." },
     { .name = "salvage" },
@@ -59,6 +62,8 @@ static const struct ctl_option_use permit_options[] = {
     { .name = "scope", .choices = "secrets keys secrets,keys audit rotation" },
     { .name = "app-id",
       .help = "Sign as this application's owner, and make WALLET a delegate for it." },
+    { .name = "app", .help = "Likewise, for this file's application." },
+    CTL_PIN_USE,
     { .name = "ttl",
       .help = "The permission expires after TIME. Default 90d, which is the maximum." },
     { .name = "out" },
@@ -90,15 +95,16 @@ static const struct ctl_command commands[] = {
         .operands = "FILE [KEY]...",
         .operand_min = 1,
         .operand_max = CTL_OPERAND_COUNT_MAX,
-        .roles = CTL_ROLE_OPERATOR,
+        .roles = CTL_ROLE_OWNER | CTL_ROLE_OPERATOR,
         .help =
             "Restore one or more FILEs after a recovery, or some or all KEYs of one application.",
         .example = "restore kms.backup --app-id 7 --prefix config/ --identity owner.key",
         .options = restore_options,
         .refuses_fork = true,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_restore,
-        .identity = CTL_IDENTITY_SIGNS,
+        .run = ctl_run_for_app_or_cluster,
         .needs_anchors = ctl_always,
     },
     {
@@ -110,9 +116,10 @@ static const struct ctl_command commands[] = {
         .help = "Let a wallet take backups, or act for an owner, for 90 days at most.",
         .example = "permit \"$WALLET\" --ttl 30d --identity owner.key --out backup.permission",
         .options = permit_options,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .call = ctl_permit,
-        .identity = CTL_IDENTITY_SIGNS,
+        .run = ctl_run_for_app_or_cluster,
     },
 };
 

@@ -42,6 +42,10 @@ enum ctl_exit ctl_key_show(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_list(const struct ctl_options *o, struct novakms *client);
 /* key create, show, list, disable or enable as the owner, as o->command says. */
 enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client);
+/* Reads a statement as the owner, and does not verify it. wanted->type is 0 unless the running application file declares
+ * the key. Leaves *out as it is if it has only shown the text to sign. */
+enum ctl_exit ctl_owner_statement(const struct ctl_options *o, struct novakms *client,
+                                  const struct named_key_id *wanted, struct novakms_statement *out);
 
 enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client);

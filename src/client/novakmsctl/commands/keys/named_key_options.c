@@ -6,6 +6,7 @@
 #include "crypto/named_key_id.h"
 #include "novakmsctl/commands/keys/named_key.h"
 #include "novakmsctl/common/command.h"
+#include "novakmsctl/signing/authorize.h"
 
 bool ctl_parse_key_type(const char *text, void *field) {
     for (unsigned type = NAMED_KEY_XAES_256_GCM; named_key_is_type(type); type++) {
@@ -73,8 +74,9 @@ static const char *check_schnorr_and_mac(const struct ctl_options *o) {
     if (keys->der) {
         return "a Schnorr signature has no DER form; leave out --der.";
     }
-    if (o->app_id != 0) {
-        return "only the application can read its Schnorr keys; leave out --app-id.";
+    if (o->app_id != 0 && !o->names_identity && !ctl_has_signing_option(o)) {
+        return "only the application and its owner can read its Schnorr keys; leave out --app-id, "
+               "or add --identity.";
     }
     if (o->format == CTL_FORMAT_ADDRESS && !keys->is_taproot) {
         return "only a Taproot output has an address; use --taproot in place of --schnorr.";

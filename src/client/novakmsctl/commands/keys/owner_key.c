@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `key` commands as the application's owner or a delegate: create, show, list, disable and enable. */
+/* The `key` commands as the application's owner or a delegate: create, show, list, disable and enable; and
+ * their call for public-key. */
+#include "crypto/child_name.h"
+#include "libnovakms/app/app_statement.h"
 #include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
@@ -127,4 +131,76 @@ enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client)
         .version = o->keys.key_version,
     };
     return ctl_owner_sign(&owner, &code) ? commands[o->command->id].run(&owner) : code;
+}
+
+/* ---- Public keys ---- */
+
+/* An agent refuses a file that contradicts the record, and the correction would change the address. */
+static enum ctl_exit compare_record(struct span name, const Novakms__V1__KeyInfo *info) {
+    const struct app_file *file = ctl_running_app();
+    const struct app_key *key = file == NULL ? NULL : app_file_find(file, name);
+    struct app_key record;
+    struct status why = { 0 };
+    if (key == NULL || info == NULL) {
+        return CTL_DONE;
+    }
+    if (app_key_of_record(info, &record, &why).err != E_OK) {
+        ctl_complain("%s.", why.text);
+        return CTL_OTHER;
+    }
+    const uint32_t ended = key->retired_version > record.retired_version ? key->retired_version
+                                                                         : record.retired_version;
+    if (app_key_find_conflict(key, &record, ended) == 0 && !app_key_replaces(key, &record, info)) {
+        return CTL_DONE;
+    }
+    if (key->note.is_kept) {
+        ctl_warn("warning: the file keeps %s, although the cluster's record has another key. The "
+                 "application "
+                 "can use it only if the cluster has recorded a loss of data.",
+                 key->name);
+        return CTL_DONE;
+    }
+    ctl_complain("the cluster has another key %s than the file declares, so the application may "
+                 "never use this one. "
+                 "Run `novakmsctl app check` with the same file and identity.",
+                 key->name);
+    return CTL_OTHER;
+}
+
+enum ctl_exit ctl_owner_statement(const struct ctl_options *o, struct novakms *client,
+                                  const struct named_key_id *wanted,
+                                  struct novakms_statement *out) {
+    Novakms__V1__OwnerGetPublicKeyRequest request = NOVAKMS__V1__OWNER_GET_PUBLIC_KEY_REQUEST__INIT;
+    const struct ctl_owner_call what = { .method = "GetPublicKey", .request = &request.base };
+    struct ctl_owner owner = { .o = o, .client = client };
+    enum ctl_exit code = CTL_DONE;
+    owner.claim = (struct owner_claim){ .operation = &owner_op_get_public_key,
+                                        .names = child_name_parent(span_str(o->operands[0])),
+                                        .version = wanted->version };
+    if (!ctl_owner_sign(&owner, &code)) {
+        return code;
+    }
+    request.authorization = &owner.authorization;
+    request.name = ctl_request_text(o->operands[0]);
+    request.version = wanted->version;
+    request.type = (Novakms__V1__KeyType)wanted->type;
+    request.generation = wanted->generation;
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    AUTO(message_free) ProtobufCMessage *response = ctl_owner_call(&owner, &what, &result);
+    const Novakms__V1__OwnerGetPublicKeyResponse *got =
+        (const Novakms__V1__OwnerGetPublicKeyResponse *)response;
+    if (got == NULL && result->code == NOVAKMS_UNIMPLEMENTED) {
+        ctl_complain("nodes up to release 0.5.0 show an owner only the public keys that the "
+                     "application has published. Ask the operator to upgrade.");
+        return CTL_NOT_FOUND;
+    }
+    if (got == NULL) {
+        return ctl_report(result);
+    }
+    if (got->statement == NULL || !app_statement_of_response(got->statement, out) ||
+        out->version == 0) {
+        ctl_complain("the node's response has a malformed statement.");
+        return CTL_OTHER;
+    }
+    return compare_record(owner.claim.names, got->key);
 }

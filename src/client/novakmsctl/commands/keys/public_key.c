@@ -4,12 +4,15 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "crypto/schnorr.h"
 #include "libnovakms/app/app_statement.h"
 #include "libnovakms/novakms_app.h"
 #include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/signing/authorize.h"
 
 /* More than the library accepts, so that its message names the limit. */
 #define STATEMENT_BYTES_MAX ((size_t)64 * 1024)
@@ -43,6 +46,25 @@ static enum ctl_exit print_statement(const struct ctl_options *o, const char *na
     return CTL_DONE;
 }
 
+static enum ctl_exit print_schnorr_key(const struct ctl_options *o,
+                                       const struct novakms_result *result) {
+    const struct novakms_schnorr_key *key = result->schnorr_key;
+    const struct novakms_span x_only = { key->x_only_key, sizeof(key->x_only_key) };
+    if (o->json) {
+        return ctl_json_print(json_pack(
+            "{s:I,s:o,s:o,s:b,s:o*}", "version", (json_int_t)result->key_version, "public_key",
+            ctl_json_bytes(result->public_key, CTL_FORMAT_HEX), "x_only_key",
+            ctl_json_bytes(x_only, CTL_FORMAT_HEX), "has_odd_y", (int)key->has_odd_y, "address",
+            o->keys.is_taproot ? ctl_json_text(key->address) : NULL));
+    }
+    if (o->format != CTL_FORMAT_ADDRESS) {
+        return ctl_write_bytes(STDOUT_FILENO, x_only, ctl_format_or(o->format, CTL_FORMAT_HEX));
+    }
+    ctl_print_text(stdout, key->address);
+    printf("\n");
+    return CTL_DONE;
+}
+
 static enum ctl_exit show_schnorr_key(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_schnorr_key_args args = {
         .name = o->operands[0],
@@ -55,21 +77,7 @@ static enum ctl_exit show_schnorr_key(const struct ctl_options *o, struct novakm
     if (novakms_get_schnorr_key(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
-    const struct novakms_schnorr_key *key = result->schnorr_key;
-    const struct novakms_span x_only = { key->x_only_key, sizeof(key->x_only_key) };
-    if (o->json) {
-        return ctl_json_print(json_pack(
-            "{s:I,s:o,s:o,s:b,s:o*}", "version", (json_int_t)result->key_version, "public_key",
-            ctl_json_bytes(result->public_key, CTL_FORMAT_HEX), "x_only_key",
-            ctl_json_bytes(x_only, CTL_FORMAT_HEX), "has_odd_y", (int)key->has_odd_y, "address",
-            args.is_taproot ? ctl_json_text(key->address) : NULL));
-    }
-    if (o->format != CTL_FORMAT_ADDRESS) {
-        return ctl_write_bytes(STDOUT_FILENO, x_only, ctl_format_or(o->format, CTL_FORMAT_HEX));
-    }
-    ctl_print_text(stdout, key->address);
-    printf("\n");
-    return CTL_DONE;
+    return print_schnorr_key(o, result);
 }
 
 static enum ctl_exit report(const struct status *why) {
@@ -78,44 +86,100 @@ static enum ctl_exit report(const struct status *why) {
     return ctl_report(&failed);
 }
 
-/* An anonymous call passes neither the guard nor the pin, so its result is compared with the file. */
-static enum ctl_exit show_published_key(const struct ctl_options *o, struct novakms *client) {
+/* ---- For anybody but the application ---- */
+
+static enum ctl_exit print_as_schnorr(const struct ctl_options *o,
+                                      const struct novakms_statement *statement) {
+    const struct schnorr_tweak tweak = { o->keys.is_taproot,
+                                         { o->keys.script_root.bytes, o->keys.script_root.len } };
+    const struct span point = { statement->public_key, statement->public_key_len };
+    struct schnorr_public x_only;
+    char address[SCHNORR_ADDRESS_BYTES];
+    if ((enum named_key_type)statement->type != NAMED_KEY_SECP256K1 ||
+        schnorr_public_of_point(point, &tweak, &x_only).err != E_OK ||
+        schnorr_address(o->keys.network.id, x_only.x, address).err != E_OK) {
+        ctl_complain("--schnorr and --taproot need a key of type secp256k1.");
+        return CTL_USAGE;
+    }
+    struct novakms_schnorr_key key = { .has_odd_y = x_only.has_odd_y };
+    memcpy(key.x_only_key, x_only.x, sizeof(key.x_only_key));
+    text_copy(address, key.address, sizeof(key.address));
+    return print_schnorr_key(o, &(struct novakms_result){ .schnorr_key = &key,
+                                                          .key_version = statement->version,
+                                                          .public_key = { point.ptr, point.len } });
+}
+
+/* An anonymous call passes no guard, so its result is compared with the file. */
+static enum ctl_exit print_verified(const struct ctl_options *o,
+                                    const struct named_key_id *expected,
+                                    const struct novakms_statement *statement) {
     const struct app_file *file = ctl_running_app();
     const char *name = o->operands[0];
-    struct named_key_id expected = { .version = o->keys.key_version };
     struct status why = { 0 };
     char signer[WALLET_TEXT_BYTES];
-    if (file != NULL &&
-        app_statement_expect(file, name, expected.version, &expected, &why).err != E_OK) {
+    if (file != NULL && app_statement_match(expected, statement, &why).err != E_OK) {
         return report(&why);
     }
-    const struct novakms_published_key_args args = { .app_id = o->app_id,
-                                                     .name = name,
-                                                     .version = expected.version };
-    AUTO(novakms_free) struct novakms_result *result = NULL;
-    if (novakms_get_published_key(client, &args, &result) != NOVAKMS_OK) {
-        return ctl_report(result);
-    }
-    if (file != NULL && app_statement_match(&expected, result->statement, &why).err != E_OK) {
-        return report(&why);
-    }
-    if (file != NULL && expected.generation < file->signer_generation) {
+    if (file != NULL && expected->generation < file->signer_generation) {
         ctl_warn("warning: this version is of a retired generation, so the file's signer cannot "
                  "vouch for it.");
     } else if (file != NULL && file->is_bound) {
         const struct novakms_verify_args pinned = { wallet_format(&file->signer, signer), o->app_id,
                                                     name };
-        why.code = (enum status_code)novakms_statement_verify(result->statement, &pinned, why.text);
+        why.code = (enum status_code)novakms_statement_verify(statement, &pinned, why.text);
     }
-    return why.code == STATUS_OK ? print_statement(o, name, result->statement) : report(&why);
+    if (why.code != STATUS_OK) {
+        return report(&why);
+    }
+    return o->keys.is_schnorr || o->keys.is_taproot ? print_as_schnorr(o, statement)
+                                                    : print_statement(o, name, statement);
 }
 
+/* Returns true if --identity may be the owner's key. On the platform, the environment's identity is an application's. */
+static bool may_be_owner(const struct ctl_options *o) {
+    const struct app_file *file = ctl_running_app();
+    return o->names_identity ||
+           (o->where.identity != NULL && file != NULL && ctl_pin_is_required(file));
+}
+
+/* A published key needs no signature, so that is tried first. */
+static enum ctl_exit show_from_outside(const struct ctl_options *o, struct novakms *client) {
+    const struct app_file *file = ctl_running_app();
+    struct named_key_id expected = { .version = o->keys.key_version };
+    struct novakms_statement statement = { 0 };
+    struct status why = { 0 };
+    if (file != NULL &&
+        app_statement_expect(file, o->operands[0], expected.version, &expected, &why).err != E_OK) {
+        return report(&why);
+    }
+    if (!ctl_has_signing_option(o)) {
+        const struct novakms_published_key_args args = { .app_id = o->app_id,
+                                                         .name = o->operands[0],
+                                                         .version = expected.version };
+        AUTO(novakms_free) struct novakms_result *result = NULL;
+        if (novakms_get_published_key(client, &args, &result) == NOVAKMS_OK) {
+            return print_verified(o, &expected, result->statement);
+        }
+        if (result->code == NOVAKMS_NOT_FOUND && !may_be_owner(o) && file != NULL) {
+            ctl_warn("The application's owner can read any of its public keys, with --identity "
+                     "FILE and --app-id N.");
+        }
+        if (result->code != NOVAKMS_NOT_FOUND || !may_be_owner(o)) {
+            return ctl_report(result);
+        }
+    }
+    CTL_TRY(ctl_owner_statement(o, client, &expected, &statement));
+    return statement.version == 0 ? CTL_DONE : print_verified(o, &expected, &statement);
+}
+
+/* ---- The commands ---- */
+
 enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client) {
+    if (o->app_id != 0 || ctl_has_signing_option(o)) {
+        return show_from_outside(o, client);
+    }
     if (o->keys.is_schnorr || o->keys.is_taproot) {
         return show_schnorr_key(o, client);
-    }
-    if (o->app_id != 0) {
-        return show_published_key(o, client);
     }
     const struct novakms_key_version_args own = { .name = o->operands[0],
                                                   .version = o->keys.key_version };

@@ -73,8 +73,17 @@ static void warn_of_file(const struct ctl_options *o, const char *name) {
              advice, path);
 }
 
-static enum ctl_exit run_selected(const struct ctl_options *o) {
+static bool declares(const char *path, const char *name) {
+    AUTO(app_file_close) struct app_file file = { 0 };
+    struct status why = { 0 };
+    return app_file_read(path, &file, &why).err == E_OK &&
+           app_file_find(&file, span_str(name)) != NULL;
+}
+
+/* is_owned: as ctl_app_complete has set it. */
+static enum ctl_exit run_selected(const struct ctl_options *o, bool is_owned) {
     const unsigned id = o->command->id;
+    const bool is_outsider = is_owned || o->app_id != 0 || ctl_has_signing_option(o);
     if (id == CTL_VERIFY_STATEMENT) {
         return ctl_verify_statement(o);
     }
@@ -84,18 +93,26 @@ static enum ctl_exit run_selected(const struct ctl_options *o) {
                                    o->where.dev_dir == NULL && !o->keys.is_schnorr &&
                                    !o->keys.is_taproot;
         return ctl_run_as_app(o, ctl_public_key,
-                              o->app_id != 0 || has_only_file ? CTL_IDENTITY_SIGNS
-                                                              : CTL_IDENTITY_CALLS);
+                              is_outsider || has_only_file ? CTL_IDENTITY_SIGNS
+                                                           : CTL_IDENTITY_CALLS);
     }
-    if (id != CTL_KEY_ENABLE && o->app_id == 0 && !ctl_has_signing_option(o)) {
+    if (id != CTL_KEY_ENABLE && !is_outsider) {
         return ctl_run_as_app(o, o->command->call, CTL_IDENTITY_CALLS);
     }
-    if (id == CTL_KEY_CREATE && o->app.path != NULL) {
-        ctl_complain("the agent creates the keys of an application file; leave out --app to create "
-                     "another.");
+    return ctl_run_as_owner(o, ctl_owner_key, false);
+}
+
+/* Only a given file refuses a creation. A nearby one causes a warning. */
+static enum ctl_exit check_creation(const struct ctl_options *o, bool is_owned) {
+    const bool is_by_owner = o->app_id != 0 || ctl_has_signing_option(o);
+    if (o->command->id == CTL_KEY_CREATE && o->app.path != NULL &&
+        (is_owned ? declares(o->app.path, o->operands[0]) : is_by_owner)) {
+        ctl_complain("the agent creates the keys of an application file%s.",
+                     is_owned ? ", and `novakmsctl public-key` shows them before that"
+                              : "; leave out --app to create another");
         return CTL_USAGE;
     }
-    return ctl_run_as_owner(o, ctl_owner_key, false);
+    return CTL_DONE;
 }
 
 enum ctl_exit ctl_run_with_key(const struct ctl_options *o) {
@@ -113,9 +130,14 @@ enum ctl_exit ctl_run_with_key(const struct ctl_options *o) {
         *name = (const char *)bytes;
         warn_of_user(o->keys.user);
     }
+    bool is_owned = false;
+    if (ctl_command_use(o->command, "permission") != NULL) { /* An owner can run it. */
+        CTL_TRY(ctl_app_complete(&selected, &is_owned));
+    }
+    CTL_TRY(check_creation(o, is_owned));
     if (*name != NULL) {
         warn_of_context(*name);
-        warn_of_file(o, *name);
+        warn_of_file(o->command->id == CTL_KEY_CREATE ? o : &selected, *name);
     }
-    return run_selected(&selected);
+    return run_selected(&selected, is_owned);
 }

@@ -95,16 +95,14 @@ static const struct ctl_option_use key_enable_options[] = {
 };
 
 static const struct ctl_option_use key_show_options[] = {
+    CTL_PIN_USE,
     APP_USE,
     CTL_OWNER_USES,
     { 0 },
 };
 
 static const struct ctl_option_use key_list_options[] = {
-    { .name = "listing" },
-    APP_USE,
-    CTL_OWNER_USES,
-    { 0 },
+    { .name = "listing" }, CTL_PIN_USE, APP_USE, CTL_OWNER_USES, { 0 },
 };
 
 #define PAIR_VERSION_HELP \
@@ -122,7 +120,11 @@ static const struct ctl_option_use public_key_options[] = {
     { .name = "script-root" },
     { .name = "network", .choices = "mainnet testnet signet regtest" },
     { .name = "app-id",
-      .help = "Read a key that this application has published. Needs no identity." },
+      .help = "Read a key that this application has published, or any key as its owner." },
+    CTL_PIN_USE,
+    { .name = "permission" },
+    CTL_SIGNING_USES,
+    { .name = "issued" },
     { 0 },
 };
 
@@ -220,6 +222,7 @@ static const struct ctl_command commands[] = {
         .help = "Create a named key, which never leaves the node. Succeeds if it exists.",
         .example = "key create cards --type xaes-256-gcm",
         .options = key_create_options,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .warns_of_fork = true,
         .check = ctl_check_key_options,
@@ -239,6 +242,7 @@ static const struct ctl_command commands[] = {
                    "version that this command adds.",
         .example = "key rotate cards --from-version 1",
         .options = key_rotate_options,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .warns_of_fork = true,
         .check = ctl_check_key_options,
@@ -257,6 +261,7 @@ static const struct ctl_command commands[] = {
         .details = CTL_DISABLE_NOTE,
         .example = "key disable cards --version 1",
         .options = key_disable_options,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .warns_of_fork = true,
         .check = ctl_check_key_options,
@@ -275,6 +280,7 @@ static const struct ctl_command commands[] = {
         .help = "As the owner, enable version N and all newer ones again.",
         .example = "key enable cards --version 1 --app-id 7 --identity owner.key",
         .options = key_enable_options,
+        .changes_app = true,
         .option_sets = CTL_CALLER_OPTIONS,
         .warns_of_fork = true,
         .check = ctl_check_key_options,
@@ -319,7 +325,7 @@ static const struct ctl_command commands[] = {
         .operands = "NAME",
         .operand_min = 1,
         .operand_max = 1,
-        .roles = CTL_ROLE_APPLICATION,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Show a public key; with --json, the cluster's signed statement.",
         .example = "public-key wallet --format address",
         .options = public_key_options,

@@ -11,13 +11,12 @@
 #include "base/text.h"
 #include "crypto/random.h"
 #include "formats/env_file.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/signing/owner.h"
 #include "novakmsctl/trust/branches.h"
-#include "novakmsctl/trust/recognize.h"
-#include "registry/deployment.h"
 #include "wire/frame.h"
 
 #define ENV_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)
@@ -278,44 +277,11 @@ static enum ctl_exit salt_values(struct batch *batch, const struct ctl_options *
 
 /* ---- The signer ---- */
 
-/* Whoever writes the cluster file can disguise its addresses, so the verified node is asked too. */
-static enum ctl_exit find_app_registry(const struct ctl_options *o, struct novakms *client,
-                                       bool *is_found) {
-    const struct ctl_cluster_file *cluster = o->cluster.file;
-    const Novakms__V1__GetStatusRequest request = NOVAKMS__V1__GET_STATUS_REQUEST__INIT;
-    const struct client_raw raw = { .service = &novakms__v1__node_service__descriptor,
-                                    .method = "GetStatus",
-                                    .request = &request.base };
-    *is_found =
-        cluster != NULL && deployment_is_paired(&cluster->app_registry, &cluster->kms_registry);
-    if (*is_found) {
-        return CTL_DONE;
-    }
-    struct novakms_result *result = NULL;
-    ProtobufCMessage *status = ctl_signed_call(client, &raw, &result);
-    const enum ctl_exit code = status == NULL ? ctl_report(result) : CTL_DONE;
-    if (status != NULL) {
-        *is_found = ctl_build_is_for_app_registry((const Novakms__V1__GetStatusResponse *)status);
-        protobuf_c_message_free_unpacked(status, NULL);
-    }
-    novakms_free(&result);
-    return code;
-}
-
-/* The right code with another master secret would reveal the value to whoever chose that secret. On the platform the
- * file stays optional, because nodes up to 0.4.0 prove no signer to an owner. */
-static enum ctl_exit require_pin(const struct ctl_options *o, struct novakms *client) {
+/* On the platform the file stays optional, because nodes up to 0.4.0 prove no signer to an owner. */
+static void warn_if_unpinned(const struct ctl_options *o) {
     AUTO(app_file_close) struct app_file file = { 0 };
-    bool is_app_registry = false;
-    if (ctl_running_app() != NULL || ctl_is_development(&o->where)) {
-        return CTL_DONE;
-    }
-    CTL_TRY(find_app_registry(o, client, &is_app_registry));
-    if (is_app_registry) {
-        ctl_complain("on AppRegistry, secret set needs the application file: --app FILE. Without "
-                     "its signer, the node could have a master secret that the operator knows. "
-                     "Nothing was sent.");
-        return CTL_USAGE;
+    if (ctl_running_app() != NULL || o->signer != NULL || ctl_is_development(&o->where)) {
+        return;
     }
     const char *path = ctl_nearby_read(&file);
     if (path != NULL && file.is_bound && file.app_id == o->app_id) {
@@ -323,7 +289,6 @@ static enum ctl_exit require_pin(const struct ctl_options *o, struct novakms *cl
                  "add --app %s",
                  path);
     }
-    return CTL_DONE;
 }
 
 /* ---- Sending ---- */
@@ -405,7 +370,8 @@ enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client
         return CTL_OTHER;
     }
     CTL_TRY(read_values(batch, o) ? salt_values(batch, o) : CTL_USAGE);
-    CTL_TRY(require_pin(o, client));
+    CTL_TRY(ctl_pin_check_build(o, client));
+    warn_if_unpinned(o);
     enum ctl_exit code = CTL_DONE;
     if (!ctl_owner_sign(&batch->owner, &code)) {
         return code;

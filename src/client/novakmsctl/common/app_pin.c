@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether a command needs a pin, and applies it (app_pin.h). */
+#include "novakmsctl/common/app_pin.h"
+
+#include "base/text.h"
+#include "formats/public_key.h"
+#include "libnovakms/call/raw.h"
+#include "libnovakms/connection/pin.h"
+#include "novakmsctl/common/as_app.h"
+#include "novakmsctl/common/node_status.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/recognize.h"
+#include "registry/deployment.h"
+
+static struct client_pin pin;
+
+bool ctl_pin_is_required(const struct app_file *file) {
+    return file->is_bound && (file->format == APP_FILE_FORMAT_ATTESTED ||
+                              deployment_is_paired(&file->app_registry, &file->kms_registry));
+}
+
+void ctl_pin_set(const struct app_file *file) {
+    pin = (struct client_pin){ file->signer, file->signer_generation, 0 };
+}
+
+/* Only an operator's or a custodian's command that names no application is for the cluster. */
+static bool is_for_app(const struct ctl_options *o, enum ctl_identity_use identity) {
+    return identity == CTL_IDENTITY_CALLS ||
+           (o->app_id != 0 && o->audit.reader != CTL_READER_CLUSTER) ||
+           (o->command->roles & (CTL_ROLE_OPERATOR | CTL_ROLE_CUSTODIAN)) == 0;
+}
+
+/* No node has a say. AppRegistry lists nodes under only one app id, so most other clusters need no read. */
+static enum ctl_exit find_app_registry(const struct ctl_options *o, const struct novakms *client,
+                                       bool *is_found) {
+    const struct ctl_cluster_file *file = o->cluster.file;
+    struct ctl_cluster_file named = { .chain_id = client_chain_id(client) };
+    struct ctl_recognition registry;
+    *is_found = file != NULL && deployment_is_paired(&file->app_registry, &file->kms_registry);
+    if (*is_found || o->where.rpc_url == NULL || o->where.registry == NULL ||
+        o->where.kms_app_id != DEPLOYMENT_KMS_APP_ID ||
+        text_read_wallet(text_setting(o->where.registry), &named.app_registry).err != E_OK) {
+        return CTL_DONE;
+    }
+    ctl_recognize(o, &named, &registry);
+    if (registry.kind == CTL_REGISTRY_UNKNOWN) {
+        ctl_complain("%s.", registry.text);
+        return CTL_UNAVAILABLE;
+    }
+    *is_found = registry.kind != CTL_REGISTRY_OTHER;
+    return CTL_DONE;
+}
+
+static enum ctl_exit refuse(const struct ctl_options *o, enum ctl_identity_use identity) {
+    const bool has_owner = ctl_command_use(o->command, "app-id") != NULL;
+    if (identity == CTL_IDENTITY_CALLS && !has_owner) {
+        ctl_complain("on AppRegistry, only an attested enclave acts as an application, so only a "
+                     "false node would "
+                     "accept %s. Make the call in the application, or rehearse it with --dev-dir. "
+                     "Nothing was sent.",
+                     o->command->name);
+    } else {
+        ctl_complain("on AppRegistry, %s needs the application file: --app FILE%s. Without its "
+                     "signer, the node could have "
+                     "a master secret that the operator knows. Nothing was sent.",
+                     o->command->name,
+                     ctl_command_use(o->command, "signer") != NULL
+                         ? ", or --app-id N with --signer GENERATION=0x... from that file"
+                         : "");
+    }
+    return CTL_USAGE;
+}
+
+/* Of a list, the newest generation counts, because older ones may have leaked. A bare address is of generation 0. */
+static enum ctl_exit read_signer(const char *option) {
+    const struct span text = text_setting(option);
+    struct status why = { 0 };
+    struct rc rc = text_read_wallet(text, &pin.signer);
+    for (uint32_t generation = GENERATION_MAX + 1; rc.err != E_OK && generation-- > 0;) {
+        rc = public_key_select_signer(text, generation, &pin.signer, &why);
+        pin.generation = generation;
+    }
+    if (rc.err != E_OK || wallet_is_zero(&pin.signer)) {
+        ctl_complain("--signer must be a generation and its signer's address, such as 0=0x....");
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use identity,
+                            struct novakms *client) {
+    if (wallet_is_zero(&pin.signer) && is_for_app(o, identity)) {
+        bool is_required = false;
+        CTL_TRY(find_app_registry(o, client, &is_required));
+        if (is_required && o->signer == NULL) {
+            return refuse(o, identity);
+        }
+        /* Elsewhere audit only verifies the log with it, because nodes up to 0.4.0 prove no signer to an owner. */
+        if (o->signer != NULL && (is_required || strcmp(o->command->name, "audit") != 0)) {
+            CTL_TRY(read_signer(o->signer));
+        }
+    }
+    if (!wallet_is_zero(&pin.signer)) {
+        client_set_pin(client, &pin);
+    }
+    /* A command that sends a secret must not connect before ctl_run_checked, and asks afterwards. */
+    const bool asks_node = identity == CTL_IDENTITY_SIGNS && is_for_app(o, identity) &&
+                           !o->command->has_secret_operand;
+    return asks_node ? ctl_pin_check_build(o, client) : CTL_DONE;
+}
+
+enum ctl_exit ctl_pin_check_build(const struct ctl_options *o, struct novakms *client) {
+    AUTO(ctl_status_free) Novakms__V1__GetStatusResponse *status = NULL;
+    if (!wallet_is_zero(&pin.signer) || o->signer != NULL || ctl_is_development(&o->where)) {
+        return CTL_DONE;
+    }
+    CTL_TRY(ctl_status_read(client, &status));
+    return ctl_build_is_for_app_registry(status) ? refuse(o, CTL_IDENTITY_SIGNS) : CTL_DONE;
+}
