@@ -58,7 +58,8 @@ def test_a_node_reads_a_grant(net: PlainDevnet) -> None:
         net.chain.rpc("anvil_setStorageAt", registry, hex(position), "0x%064x" % value)
 
     def await_refusal(text: str) -> None:
-        command = "novakmsctl whoami --identity grant.key --server " + net.nodes[0]["url"]
+        command = ("env -u NOVAKMS_CLUSTER novakmsctl whoami --identity grant.key "
+                   "--server {url} --server-wallet {wallet}".format(**net.nodes[0]))
         await_state(text, lambda: text in refusal(net, command), *members(net, 1), every_s=1)
 
     registry = net.state["nova_app_registry"]

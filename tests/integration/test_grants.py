@@ -285,12 +285,18 @@ def grpc_client(node: Member, pem: bytes) -> contextlib.closing[h2_client.Client
     return contextlib.closing(h2_client.Client(connect(node, pem, alpn=("h2",)).tls))
 
 
-def audit(world: World, app_id: int, kinds: str) -> list[dict[str, Any]]:
-    """Returns the application's own events, as its owner reads them."""
+def as_owner(world: World, app_id: int) -> str:
+    """Returns the options of novakmsctl for the application's owner."""
     path = world.net.dir / "app-owner.key"
     path.touch(0o600)
     path.write_text(world.key.key.hex())
-    command = f"novakmsctl audit --json --app-id {app_id} --kind {kinds} --identity {path}"
+    signer = status(world.node)["node"]["statement_signers"]["0"]
+    return f"--app-id {app_id} --signer 0={signer} --identity {path}"
+
+
+def audit(world: World, app_id: int, kinds: str) -> list[dict[str, Any]]:
+    """Returns the application's own events, as its owner reads them."""
+    command = f"novakmsctl audit --json --kind {kinds} {as_owner(world, app_id)}"
     done = shell(world.net, command, code=None)
     return [event for event in map(json.loads, done.stdout.splitlines()) if "kind" in event]
 
@@ -587,7 +593,7 @@ def test_a_restore_undoes_no_removal_and_the_application_sees_it(world: World) -
         served(conn, "Put", key=b"k", value=b"new", durability="DURABILITY_QUORUM")
         world.remove(old)
         assert last_words(conn) == (PERMISSION_DENIED, "GRANT_REMOVED")
-    shell(world.net, f"novakmsctl restore before-removal.backup --app-id {old.app_id} --yes {options}")
+    shell(world.net, f"novakmsctl restore before-removal.backup --yes {as_owner(world, old.app_id)}")
     with world.new_node() as fresh:  # It has never seen the grant in effect.
         with log_in(fresh, new) as conn:
             await_state("it is rewound", lambda: bool(served(conn, "Get", key=b"k").value == b"old"),
@@ -599,28 +605,31 @@ def test_a_restore_undoes_no_removal_and_the_application_sees_it(world: World) -
             "restore.started", "restore.finished"], every_s=1)
 
 
-def test_a_restore_during_a_suspension_is_in_the_log_afterwards(world: World) -> None:
+def test_a_suspension_delays_a_restore_and_keeps_the_log(world: World) -> None:
     app = world.allow(world.create())
     verified = "--measurement " + world.net.way.measurement(1)
-    restore = f"novakmsctl restore suspension.backup --app-id {app.app_id} --yes {verified} --identity "
+    restore = f"novakmsctl restore suspension.backup --yes {verified} {as_owner(world, app.app_id)}"
     with log_in(world.node, app) as conn:
         served(conn, "Put", key=b"k", value=b"old", durability="DURABILITY_QUORUM")
         root_key(conn)
     shell(world.net, f"novakmsctl backup suspension.backup --identity owner.key {verified}")
     before = await_state("it is audited", lambda: audit(world, app.app_id, "path"), every_s=1)
-    key = world.net.dir / "app-owner.key"
-    assert "ask the cluster's operator" in shell(world.net, f"{restore} {key}", code=4).stderr
 
     world.serve(app.app_id, False)
-    read = f"novakmsctl audit --app-id {app.app_id} --identity {key}"
+    read = f"novakmsctl audit {as_owner(world, app.app_id)}"
     await_state("the owner is told why, and what to do", lambda: re.search(
         f"cannot read its audit log.*app serve {app.app_id}", shell(world.net, read, code=None).stderr),
         every_s=1)
-    terminal = shell(world.net, f"script -qec '{restore} owner.key' /dev/null").stdout
-    drawn = re.findall(r"restore: (\d+) % \r", terminal)
-    assert drawn[-1] == "100" and len(drawn) == len(set(drawn))
+    restore += " --server " + world.node.entry["url"]
+    read += " --server " + world.node.entry["url"]
+    await_state("it is suspended", lambda: shell(world.net, read, code=None).returncode == 4, every_s=1)
+    assert "not served" in shell(world.net, restore, code=4).stderr
 
     world.serve(app.app_id, True)
+    await_state("it is served", lambda: shell(world.net, read, code=None).returncode != 4, every_s=1)
+    terminal = shell(world.net, f"script -qec '{restore}' /dev/null").stdout
+    drawn = re.findall(r"restore: (\d+) % \r", terminal)
+    assert drawn[-1] == "100" and len(drawn) == len(set(drawn))
     date, clock = re.findall(r"(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\dZ) \(", terminal)[0]
     await_state("both events date the backup", lambda: 2 * [f"taken={date}T{clock}"] == [
         event["detail"].split()[-1] for event in audit(world, app.app_id, "restore")], every_s=1)

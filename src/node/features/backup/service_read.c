@@ -67,6 +67,7 @@ static RC check_not_behind(struct backup_call *c) {
     ENSURE(rotation != NULL, NOMEM);
     const bool is_behind = rotation_is_behind(rotation);
     const bool is_switching = rotation_pending(rotation) != NULL;
+    const bool is_strict = rotation_is_strict(rotation);
     keys_rotation_unlock(keys, rotation);
     if (!is_behind) {
         return OK;
@@ -78,7 +79,8 @@ static RC check_not_behind(struct backup_call *c) {
     return FAIL(&c->why, UNAVAILABLE,
                 "this node lacks the newest generation, and exports nothing under a retired one; "
                 "try another node. To save this node's data, custodians give it their shares, or "
-                "the owner skips the entry: see docs/operators/runbooks/generations.md");
+                "%s: see docs/operators/runbooks/generations.md",
+                is_strict ? "void a wrong entry" : "the owner skips the entry");
 }
 
 /* Whoever has an old secret can forge the header and the head of a file, and would get today's data under that

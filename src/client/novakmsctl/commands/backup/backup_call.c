@@ -136,8 +136,9 @@ void ctl_restore_advise(const struct novakms_result *result) {
                  "of them repeat their command, or name another node with --server.");
     }
     if (strstr(result->text, "not made by KMSRegistry's owner") != NULL) {
-        ctl_warn("An application's owner cannot sign a restore: ask the cluster's operator to run "
-                 "this command. If KMSRegistry's owner did sign, use the same file, keys and "
-                 "options as for the signature.");
+        ctl_warn(
+            "An application's owner cannot sign this restore: ask the cluster's operator to run "
+            "this command. If KMSRegistry's owner did sign, use the same file, keys and "
+            "options as for the signature.");
     }
 }
