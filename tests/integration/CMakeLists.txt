@@ -30,6 +30,7 @@ target_compile_definitions(nova-kms-protected PRIVATE NOVA_KMS_APP_ID=1
   NOVA_KMS_GENERATIONS="0xf778b86fa74e846c4f0a1fbd1335fe81c00a0c91")
 nova_embed(custodians_build_text keys/custodians.h ${CMAKE_CURRENT_SOURCE_DIR}/custodians.txt)
 target_sources(nova-kms-protected PRIVATE ${app}/legacy_none.c ${app}/legacy_takeover_none.c custodians_build_text.c)
+nova_omit_branches(nova-kms-protected ${CMAKE_CURRENT_SOURCE_DIR}/custodians.txt)
 
 add_executable(connect_attested connect_attested.c)
 target_link_libraries(connect_attested PRIVATE libnovakms nova_warnings)

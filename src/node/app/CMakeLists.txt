@@ -23,7 +23,22 @@ nova_module(app
     feature_chain_sources platform
   LIBRARIES Uv::Uv Threads::Threads)
 
+# Leaves skips, changes of branch and vouching out of a program whose custodians' file has "strict on". The node's
+# own parser decides which rules apply, and the node does not start without them.
+function(nova_omit_branches program custodians)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${custodians})
+  file(READ ${custodians} text)
+  string(TOLOWER "\n${text}\n" text)
+  string(ASCII 32 9 194 160 239 187 191 blank) # The bytes that text_trim removes.
+  if(text MATCHES "[\r\n][${blank}]*strict[${blank}]+on[${blank}]*[\r\n]")
+    target_sources(${program} PRIVATE ${CMAKE_SOURCE_DIR}/src/node/features/rotation/strict_only.c)
+  endif()
+endfunction()
+
 nova_program(nova-kms SOURCES main.c OLD_FOLDER src)
+if(NOVA_KMS_PRODUCTION)
+  nova_omit_branches(nova-kms ${CMAKE_SOURCE_DIR}/src/node/keys/custodians.txt)
+endif()
 target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
 target_link_libraries(nova-kms PRIVATE app nova_warnings)
 nova_accelerate(nova-kms)

@@ -11,6 +11,7 @@
 #include "app/node.h"
 #include "app/start.h"
 #include "base/fds.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/text.h"
@@ -79,6 +80,18 @@ static void print_build(const struct node_config *config) {
     config_print(config, config_build_fixed(), stdout);
 }
 
+static void print_strict(const struct custodians *list) {
+    (void)printf("strict=%s\n", list->is_strict ? "on" : "off");
+    if (list->is_strict) {
+        (void)printf("reviewed=%u\n", list->review.last_entry);
+    }
+    for (uint32_t i = 0; i < list->review.detached_count; i++) {
+        char hash[HEX_TEXT_BYTES(GENERATION_HASH_BYTES)];
+        hex_encode((struct span){ list->review.detached[i], GENERATION_HASH_BYTES }, hash);
+        (void)printf("detached=0x%s\n", hash);
+    }
+}
+
 /* tools/release/trust_roots.py reads this. An image contains it, so it must not depend on the machine. */
 static void print_roots(const struct node_config *config) {
     const struct custodians *list = &config->custodians;
@@ -90,6 +103,7 @@ static void print_roots(const struct node_config *config) {
         age_recipient_write(&list->at[i].recipient, key);
         (void)printf("custodian=%s %s\n", key, list->at[i].name);
     }
+    print_strict(list);
     for (size_t i = 0; i < config->sources.count; i++) {
         (void)printf("source=%s\n", config->sources.at[i].url);
     }

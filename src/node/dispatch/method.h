@@ -88,7 +88,8 @@ struct method_row {
     RC (*admit)(struct method_call *m);
     /* Reads the request's credentials. It changes nothing, because the caller is not authorized yet. */
     RC (*check)(struct method_call *m, const void *in);
-    /* A row has one handler. A RESUMABLE one fills *out, and runs again after each wait (run.h). */
+    /* A row has one handler. A RESUMABLE one fills *out, and runs again after each wait (run.h). It may wait
+     * only while the node serves. */
     enum dispatch_outcome (*run)(struct dispatch_worker *worker, struct dispatch_call *call,
                                  const void *in, void *out);
     /* A DIRECT one ends m->rpc itself, now or later. */
@@ -119,7 +120,8 @@ struct method_row {
                                           struct dispatch_call *call, const void *in, void *out) { \
         return handler(worker, call, (const id##_In *)in, (id##_Out *)out);                        \
     }                                                                                              \
-    _Static_assert(METHOD_WHILE_##when < METHOD_WHILE_SERVING_NOT_STRANDED,                        \
+    _Static_assert(METHOD_WHILE_##when == METHOD_WHILE_SERVING ||                                  \
+                       METHOD_WHILE_##when == METHOD_WHILE_ALWAYS,                                 \
                    "calls are resumed only while SERVING");                                        \
     _Static_assert(sizeof(id##_Out) <= DISPATCH_RESPONSE_BYTES_MAX, "the response is too large");  \
     METHOD_ROW(id, by, when, logs, .run = run_##id, __VA_ARGS__)

@@ -63,6 +63,9 @@ static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
         if (!span_is_zero((struct span){ ring->policy.pin, KEYS_HASH_BYTES })) {
             rotation_pin(rotation, ring->policy.pin);
         }
+        if (ring->policy.is_strict) {
+            rotation_set_strict(rotation, &ring->policy.review);
+        }
         memcpy(ring->roots[count].hash, root, KEYS_HASH_BYTES);
         ring->roots[count].rotation = rotation;
         atomic_store_explicit(&ring->root_count, count + 1, memory_order_release);

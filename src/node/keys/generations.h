@@ -12,6 +12,8 @@
 struct keys_generation_policy {
     uint8_t pin[KEYS_HASH_BYTES]; /* Zero: none. */
     bool requires_approval;
+    bool is_strict;
+    struct rotation_review review; /* With is_strict. */
     bool has_contract; /* Without KMSGenerations, the newest generation in use has authority. */
 };
 /* Copies the policy. Call it before the ring is used. */

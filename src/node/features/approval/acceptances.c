@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The custodians' acceptances of backups and of a final generation. They form a second ledger without
- * withdrawals, whose "measurements" are those hashes. Its "era" is the subject, so that no acceptance counts for
- * another subject with the same hash. It is only in this node's memory, because a node that joins or awaits a
- * restore has neither a store that it could trust nor voters. */
+ * withdrawals, whose "measurements" are those hashes. Its "era" is the subject and the last voided entry, so that no
+ * acceptance counts for another decision with the same hash.
+ * It is only in this node's memory, because a node that joins or awaits a restore has neither
+ * a store that it could trust nor voters. */
 #include <stdlib.h>
 
 #include "features/approval/internal.h"
 
 /* Returns a ledger that borrows the acceptances under that root. The caller holds the mutex. */
 static struct approval_ledger ledger_of(const struct admission *a, const uint8_t *root,
-                                        uint64_t subject, uint64_t now_unix_ms) {
+                                        uint64_t era, uint64_t now_unix_ms) {
     struct approval_ledger ledger = admission_empty_ledger(a);
-    ledger.era = subject;
+    ledger.era = era;
     ledger.at = a->acceptances;
     ledger.count = generation_hash_equal(root, a->acceptance_root) ? a->acceptance_count : 0;
     ledger.now_unix_s = now_unix_ms / 1000;
@@ -20,9 +21,9 @@ static struct approval_ledger ledger_of(const struct admission *a, const uint8_t
 
 /* Replaces *out with the acceptances that have not expired, and leaves space for one more. The caller holds the
  * mutex. */
-static RC copy_current(const struct admission *a, const struct admission_view *view,
-                       uint64_t subject, struct admission_ledger *out) {
-    const struct approval_ledger all = ledger_of(a, view->standing.root, subject, view->unix_ms);
+static RC copy_current(const struct admission *a, const struct admission_view *view, uint64_t era,
+                       struct admission_ledger *out) {
+    const struct approval_ledger all = ledger_of(a, view->standing.root, era, view->unix_ms);
     admission_ledger_close(out);
     out->decisions = calloc(all.count + 1, sizeof(*out->decisions));
     ENSURE(out->decisions != NULL, NOMEM);
@@ -37,10 +38,10 @@ static RC copy_current(const struct admission *a, const struct admission_view *v
     return OK;
 }
 
-RC admission_acceptances_read(struct admission *a, const struct admission_view *view,
-                              enum approval_subject subject, struct admission_ledger *out) {
+RC admission_acceptances_read(struct admission *a, const struct admission_view *view, uint64_t era,
+                              struct admission_ledger *out) {
     (void)pthread_mutex_lock(&a->mutex);
-    const struct rc rc = copy_current(a, view, subject, out);
+    const struct rc rc = copy_current(a, view, era, out);
     (void)pthread_mutex_unlock(&a->mutex);
     return rc;
 }

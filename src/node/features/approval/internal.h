@@ -81,9 +81,9 @@ void admission_record(const struct admission *a, const struct admission_view *vi
 
 /* ---- acceptances.c ---- */
 
-/* Like admission_ledger_read, for the acceptances of that subject under the view's master secret. NOMEM. */
-RC admission_acceptances_read(struct admission *a, const struct admission_view *view,
-                              enum approval_subject subject, struct admission_ledger *out);
+/* Like admission_ledger_read, for the acceptances of that era under the view's master secret. NOMEM. */
+RC admission_acceptances_read(struct admission *a, const struct admission_view *view, uint64_t era,
+                              struct admission_ledger *out);
 /* Adds an acceptance, and drops those of another master secret. DENIED, with *why from approval_may_add. NOMEM. */
 RC admission_acceptance_add(struct admission *a, const struct admission_view *view,
                             const struct approval_decision *decision, struct status *why);

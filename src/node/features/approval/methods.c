@@ -27,6 +27,14 @@ static RC admit(struct method_call *m) {
                    "\"approval on\", or it is a development node");
         return ERR(INVALID);
     }
+    /* Only a declaration brings a strict node into service after a wrong entry. service.c refuses the rest. */
+    const struct state_readiness *readiness = m->env->shared.readiness;
+    const bool may_declare =
+        admission->cfg.custodians->is_strict && !state_readiness_allows(readiness);
+    if (!may_declare && !state_readiness_admits(readiness)) {
+        m->why = dispatch_not_serving;
+        return ERR(UNAVAILABLE);
+    }
     m->state = admission;
     m->caller.app_id = AUTH_APP_ID_CLUSTER;
     return take_token(admission, m->now_ms)
@@ -36,11 +44,9 @@ static RC admit(struct method_call *m) {
                           METHOD_RETRY_AFTER_MS);
 }
 
-METHOD(ApprovalService_ListApprovals, ANYBODY, SERVING, NOTHING, RESUMABLE, approval_list_decisions,
-       "list_approvals", .admit = admit, .wrong_state = &dispatch_not_serving);
-METHOD(ApprovalService_GetApprovalChallenge, ANYBODY, SERVING, NOTHING, RESUMABLE,
-       approval_get_challenge, "get_approval_challenge", .admit = admit,
-       .wrong_state = &dispatch_not_serving);
-METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, SERVING, EFFECTS,
-               approval_check_custodian, RESUMABLE, approval_submit, "submit_approval",
-               .admit = admit, .wrong_state = &dispatch_not_serving);
+METHOD(ApprovalService_ListApprovals, ANYBODY, ALWAYS, NOTHING, RESUMABLE, approval_list_decisions,
+       "list_approvals", .admit = admit);
+METHOD(ApprovalService_GetApprovalChallenge, ANYBODY, ALWAYS, NOTHING, RESUMABLE,
+       approval_get_challenge, "get_approval_challenge", .admit = admit);
+METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, ALWAYS, EFFECTS, approval_check_custodian,
+               RESUMABLE, approval_submit, "submit_approval", .admit = admit);

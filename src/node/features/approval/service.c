@@ -5,6 +5,7 @@
 #include "features/approval/service.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "audit/audit.h"
 #include "base/hex.h"
@@ -31,7 +32,13 @@ struct run {
     uint32_t number; /* Of the custodian. */
     struct approval_decision decision;
     enum approval_subject subject; /* Unless it is code, the ledger is that of acceptances.c. */
+    uint32_t last_voided;          /* Of a final generation. */
 };
+
+/* Declarations count together only if they void the same entries. */
+static uint64_t acceptance_era(const struct run *run) {
+    return (uint64_t)run->last_voided << 32 | (uint64_t)run->subject;
+}
 
 static void run_close(struct run *run) {
     admission_ledger_close(&run->ledger);
@@ -45,6 +52,15 @@ static enum dispatch_outcome fail(struct run *run, struct rc rc) {
 
 /* ---- Preconditions ---- */
 
+static bool check_service(const struct run *run, struct status *why) {
+    const bool is_allowed = run->subject == APPROVAL_OF_FINAL_GENERATION ||
+                            state_readiness_allows(run->admission->cfg.shared->readiness);
+    if (!is_allowed) {
+        *why = dispatch_not_serving;
+    }
+    return is_allowed;
+}
+
 /* Checks that the decision's generation can be final, and with has_threshold makes it so. */
 static bool offer_final(const struct run *run, bool has_threshold, struct status *why) {
     struct keys_ring *keys = run->admission->cfg.shared->keys;
@@ -55,8 +71,8 @@ static bool offer_final(const struct run *run, bool has_threshold, struct status
         status_set(why, STATUS_UNAVAILABLE, "this node does not hold the master secret");
         return false;
     }
-    const struct rc rc = has_threshold ? rotation_declare_final(r, hash, 0, why)
-                                       : rotation_check_final(r, hash, 0, why);
+    const struct rc rc = has_threshold ? rotation_declare_final(r, hash, run->last_voided, why)
+                                       : rotation_check_final(r, hash, run->last_voided, why);
     keys_rotation_unlock(keys, r);
     return rc.err == E_OK;
 }
@@ -88,7 +104,7 @@ static enum dispatch_outcome read_ledger(struct run *run) {
 
 static enum dispatch_outcome read_acceptances(struct run *run) {
     struct rc rc =
-        admission_acceptances_read(run->admission, &run->view, run->subject, &run->ledger);
+        admission_acceptances_read(run->admission, &run->view, acceptance_era(run), &run->ledger);
     return rc.err == E_OK ? DISPATCH_ANSWERED : fail(run, rc);
 }
 
@@ -96,6 +112,9 @@ static enum dispatch_outcome read_acceptances(struct run *run) {
  * need no wait. */
 static enum dispatch_outcome read_latest(struct run *run) {
     struct dispatch_call *call = run->call;
+    if (!check_service(run, &call->why)) {
+        return DISPATCH_FAILED;
+    }
     admission_look(run->admission, &run->view);
     if (run->subject != APPROVAL_OF_CODE) {
         return read_acceptances(run);
@@ -150,6 +169,7 @@ static RC approval_out(const struct run *run, const struct approval_tally *tally
     Novakms__V1__Approval *message = &approval->message;
     novakms__v1__approval__init(message);
     message->approved_until_unix_s = tally->approved_until_unix_s;
+    message->last_voided_entry = run->last_voided;
     message->custodians = approval->list;
     for (uint32_t i = 0; i < custodians->count; i++) {
         if (tally->until_unix_s[i] == 0) {
@@ -173,15 +193,35 @@ static RC approval_out(const struct run *run, const struct approval_tally *tally
     return bytes_out(arena, tally->measurement, sizeof(tally->measurement), fields[run->subject]);
 }
 
-static RC list_approvals_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
-    const struct approval_ledger *ledger = &run->ledger.rules;
+static RC list_era_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
     struct approval_tally tally;
     size_t cursor = 0;
-    out->approvals = arena_take(run->call->arena, (ledger->count + 1) * sizeof(void *));
-    ENSURE(out->approvals != NULL, NOMEM);
-    while (approval_next(ledger, &cursor, &tally)) {
+    while (approval_next(&run->ledger.rules, &cursor, &tally)) {
         TRY(approval_out(run, &tally, &out->approvals[out->n_approvals]));
         out->n_approvals++;
+    }
+    return OK;
+}
+
+static bool has_era(const struct approval_ledger *ledger) {
+    bool has = false;
+    for (size_t i = 0; i < ledger->count && !has; i++) {
+        has = ledger->at[i].era == ledger->era;
+    }
+    return has;
+}
+
+/* Each decision belongs to at most one tally. */
+static RC list_approvals_out(struct run *run, Novakms__V1__ListApprovalsResponse *out) {
+    struct approval_ledger *ledger = &run->ledger.rules;
+    out->approvals = arena_take(run->call->arena, (ledger->count + 1) * sizeof(void *));
+    ENSURE(out->approvals != NULL, NOMEM);
+    if (run->subject != APPROVAL_OF_FINAL_GENERATION) {
+        return list_era_out(run, out);
+    }
+    for (run->last_voided = 0; run->last_voided <= GENERATION_MAX; run->last_voided++) {
+        ledger->era = acceptance_era(run);
+        TRY(has_era(ledger) ? list_era_out(run, out) : OK);
     }
     return OK;
 }
@@ -212,7 +252,7 @@ static RC list_waiting_out(const struct run *run, Novakms__V1__ListApprovalsResp
     return OK;
 }
 
-static RC list_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
+static RC list_out(struct run *run, Novakms__V1__ListApprovalsResponse *out) {
     const struct admission_cfg *cfg = &run->admission->cfg;
     struct arena *arena = run->call->arena;
     struct approval_evidence own;
@@ -299,6 +339,11 @@ static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in
                    "until_unix_s: a decision on a backup or a generation cannot be withdrawn");
         return false;
     }
+    if (run->subject != APPROVAL_OF_FINAL_GENERATION && in->last_voided_entry != 0) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "last_voided_entry: needs final_generation_hash");
+        return false;
+    }
+    run->last_voided = in->last_voided_entry;
     memcpy(run->decision.measurement, hash.ptr, APPROVAL_MEASUREMENT_BYTES);
     run->decision.until_unix_s = in->until_unix_s;
     return find_custodian(run, in->recipient, why);
@@ -346,7 +391,8 @@ static RC seal_challenge(const struct run *run, struct span ticket, ProtobufCBin
     struct approval_claim claim = { .chain_id = cfg->shared->chain_id,
                                     .kms_registry = cfg->shared->kms_registry,
                                     .until_unix_s = run->decision.until_unix_s,
-                                    .subject = run->subject };
+                                    .subject = run->subject,
+                                    .last_voided_entry = run->last_voided };
     memcpy(claim.secret_hash, run->view.standing.root, sizeof(claim.secret_hash));
     memcpy(claim.measurement, run->decision.measurement, sizeof(claim.measurement));
     /* The arena is wiped when the call ends. */
@@ -407,7 +453,7 @@ static RC check_response(struct run *run, const Novakms__V1__SubmitApprovalReque
            BAD_AUTH);
     memcpy(run->decision.id, issued.id, sizeof(issued.id));
     memcpy(run->decision.withdrawals, issued.withdrawals, sizeof(issued.withdrawals));
-    run->decision.era = issued.era;
+    run->decision.era = run->subject == APPROVAL_OF_CODE ? issued.era : acceptance_era(run);
     TRY(write_ticket(run, issued_at_ms, &ticket));
     TRY(make_nonce(run, writer_span(&ticket), nonce));
     bool is_met = secret_equal(nonce, in->nonce.data, sizeof(nonce));
@@ -421,6 +467,7 @@ RC approval_check_custodian(struct method_call *m, const Novakms__V1__SubmitAppr
     *run = (struct run){ .admission = m->state };
     m->state = run;
     ENSURE(decision_in(run, in->decision, &m->why), INVALID);
+    ENSURE(check_service(run, &m->why), UNAVAILABLE);
     admission_look(run->admission, &run->view);
     ENSURE(run->subject != APPROVAL_OF_CODE ||
                admission_can_agree(run->admission, &run->view, &m->why),
@@ -472,11 +519,16 @@ static enum dispatch_outcome store_decision(struct run *run) {
 
 static enum dispatch_outcome count_declaration(struct run *run, const char *hash) {
     struct approval_tally tally;
+    char voids[sizeof(" voids=4294967295")] = "";
+    if (run->last_voided != 0) {
+        (void)snprintf(voids, sizeof(voids), " voids=%" PRIu32, run->last_voided);
+    }
     /* Event approval.final: A custodian declared a generation final on this node. See
      * docs/operators/runbooks/generations.md#the-contract-is-full. */
-    LOG(WARN, "approval.final", "custodian=%" PRIu32 " hash=0x%s", run->number, hash);
+    LOG(WARN, "approval.final", "custodian=%" PRIu32 " hash=0x%s voids=%" PRIu32, run->number, hash,
+        run->last_voided);
     audit_note(run->admission->cfg.shared->audit, AUDIT_ROTATION_FINAL, NULL,
-               "custodian=%" PRIu32 " hash=0x%s", run->number, hash);
+               "custodian=%" PRIu32 " hash=0x%s%s", run->number, hash, voids);
     if (read_acceptances(run) != DISPATCH_ANSWERED) {
         return DISPATCH_FAILED;
     }

@@ -180,6 +180,10 @@ static const char *advise_on_branch(const struct recovery *r,
     if (now->lacks_pin) {
         return "submit shares of the pinned generation or a descendant";
     }
+    if (now->is_strict) {
+        return "a strict build counts only a generation's first child, and the generations that it "
+               "lists as detached";
+    }
     return r->cfg.admission != NULL
                ? "another branch needs a threshold of this build's custodians, and either branch "
                  "may be an attacker's. runbooks/generations.md says when they can confirm this "

@@ -15,7 +15,7 @@ static struct rotation *lock(const struct recovery *r, const uint8_t *root) {
 
 void recovery_read_generations(const struct recovery *r, const uint8_t root[static KEYS_HASH_BYTES],
                                struct recovery_generations *out) {
-    *out = (struct recovery_generations){ 0 };
+    *out = (struct recovery_generations){ .is_strict = r->cfg.custodians.is_strict };
     memcpy(out->newest_hash, root, KEYS_HASH_BYTES);
     const struct rotation *rotation = lock(r, root);
     if (rotation == NULL) {

@@ -120,7 +120,9 @@ static RC use(struct recovery *r, const uint8_t *hash, const struct generation_l
     keys_ring_drop(r->joined, hash);
     const bool needs_root = !recovery_has_root(r);
     struct rc rc = needs_root ? random_bytes(r->hold, sizeof(r->hold)) : OK;
-    if (rc.err == E_OK && !generation_hash_equal(hash, r->wanted)) {
+    /* A strict node must know that it is being recovered, even from generation 0. */
+    if (rc.err == E_OK &&
+        (r->cfg.custodians.is_strict || !generation_hash_equal(hash, r->wanted))) {
         rc = recovery_unwrap(r, &shares, secret);
     }
     if (rc.err == E_DENIED) {

@@ -99,6 +99,7 @@ struct recovery_generations {
     bool is_skipped[GENERATION_MAX + 1]; /* By number: skipped, and not in use. */
     bool lacks_pin;                      /* The build's pinned generation is not in use. */
     bool keeps_branch;                   /* See rotation_keeps_branch. */
+    bool is_strict;                      /* The build is. */
     bool lacks_any;                      /* An entry is missing or skipped. */
 };
 

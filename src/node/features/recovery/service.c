@@ -73,6 +73,7 @@ static void list_generations(struct recovery_view *view, struct listing *out) {
     message->missing = view->generations.missing;
     message->lacks_pin = view->generations.lacks_pin;
     message->keeps_branch = view->generations.keeps_branch;
+    message->is_strict = view->generations.is_strict;
     message->collecting = view->collecting;
     message->skipped = out->skipped;
     for (uint32_t number = 1; number <= GENERATION_MAX; number++) {

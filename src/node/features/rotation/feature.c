@@ -23,18 +23,24 @@ static RC init_cb(struct feature_env *env, void **state) {
         return FAIL(env->why, BAD_CONFIG,
                     "PINNED_GENERATION_HASH needs a node on chain with KMS_GENERATIONS_ADDRESS");
     }
+    const struct custodians *custodians = &env->cfg->config->custodians;
     struct keys_generation_policy policy = {
-        .requires_approval =
-            env->cfg->is_on_chain && env->cfg->config->custodians.requires_approval,
+        .requires_approval = env->cfg->is_on_chain && custodians->requires_approval,
+        .is_strict = env->cfg->is_on_chain && custodians->is_strict,
+        .review = custodians->review,
         .has_contract = !wallet_is_zero(&env->shared.kms_generations),
     };
+    if (!policy.is_strict && rotation_branch_rules == NULL) {
+        return FAIL(env->why, BAD_CONFIG, "this build needs \"strict on\" in its custodians' file");
+    }
     memcpy(policy.pin, pin, sizeof(policy.pin));
     keys_generation_set_policy(env->shared.keys, &policy);
     struct rotator_cfg cfg = {
         .shared = &env->shared,
         .status = env->status,
         .recovery = recovery_of(env),
-        .threshold = env->cfg->is_on_chain ? env->cfg->config->custodians.needed : 0,
+        .threshold = env->cfg->is_on_chain ? custodians->needed : 0,
+        .review = policy.is_strict ? &custodians->review : NULL,
         .reason_cb = reason_cb,
         .ctx = env,
         .is_development = !env->cfg->is_on_chain,

@@ -7,6 +7,7 @@
 
 #include "features/rotation/rotator.h"
 #include "formats/audit_kind.h"
+#include "formats/rotation_claim.h"
 #include "odyn/lease.h"
 #include "registry/chain_generations.h"
 
@@ -106,6 +107,12 @@ void rotator_locked_hear(struct rotator *self);
 /* Fetches one secret that a member has and this node lacks, if there is one. On the thread; it releases the
  * mutex meanwhile. */
 void rotator_locked_fetch(struct rotator *self);
+
+/* ---- skip.c, or strict_only.c ---- */
+
+/* Skips all of the claim's entries or none, and logs them. Errors set *why. */
+RC rotator_locked_skip(struct rotator *self, const struct rotation_claim *claim,
+                       struct status *why);
 
 /* ---- view.c ---- */
 

@@ -86,10 +86,28 @@ void rotator_take_report(struct rotator *self, const struct cluster_report *repo
     (void)pthread_mutex_unlock(&self->mutex);
 }
 
+static void locked_take_census(const struct rotator *self, const struct wallet *own,
+                               struct rotation *r) {
+    /* A list without this node is missing or outdated. */
+    struct rotation_census census = { .may_lack = self->version_id == 0 };
+    for (size_t i = 0; i < self->listed.count; i++) {
+        const struct rotator_member *m = find(self, &self->listed.at[i].wallet);
+        const bool has_report = m != NULL && m->report.source != ADOPTION_FROM_ANYONE;
+        if (!wallet_equal(&self->listed.at[i].wallet, own)) {
+            rotation_count_member(r, has_report ? &m->report : NULL, &census);
+        }
+    }
+    rotation_note_census(r, &census);
+}
+
 void rotator_locked_hear(struct rotator *self) {
+    const struct wallet own = state_status_wallet(self->cfg.status);
     struct rotation *r = rotator_locked_open(self);
     if (r == NULL) {
         return;
+    }
+    if (rotation_is_strict(r)) {
+        locked_take_census(self, &own, r);
     }
     for (const struct rotator_member *m = self->members; m != NULL; m = m->next) {
         rotation_hear(r, &m->report);

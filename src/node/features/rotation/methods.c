@@ -17,6 +17,16 @@ static RC needs_contract(struct method_call *m) {
     return ERR(INVALID);
 }
 
+static RC allows_skips(struct method_call *m) {
+    if (rotator_of(m->env)->cfg.review == NULL) {
+        return needs_contract(m);
+    }
+    status_set(&m->why, STATUS_FAILED_PRECONDITION,
+               "a strict build skips no entry; custodians void a wrong one with `novakmsctl "
+               "approve --final-generation`");
+    return ERR(INVALID);
+}
+
 /* Completes a copy of the claim, which the handler finds in m->state. */
 static RC submit(struct method_call *m, const struct rotation_claim *claim,
                  struct method_signatures given) {
@@ -97,6 +107,6 @@ METHOD_CHECKED(RotationService_AbandonRotation, REGISTRY_OWNER, ALWAYS, EFFECTS,
                .admit = needs_contract);
 /* A node that lacks a generation is out of service until that generation is skipped. */
 METHOD_CHECKED(RotationService_SkipGenerations, REGISTRY_OWNER, ALWAYS, EFFECTS, claim_skip, DIRECT,
-               rotator_skip, "skip_generations", .signing = &owner_only, .admit = needs_contract);
+               rotator_skip, "skip_generations", .signing = &owner_only, .admit = allows_skips);
 METHOD(RotationService_AppendGeneration, ANYBODY, DEVELOPMENT, EFFECTS, DIRECT, rotator_append,
        "append_generation", .wrong_state = &on_chain);

@@ -112,6 +112,11 @@ RC rotator_report_out(const struct rotation *r, bool is_brief, struct arena *are
     out->entry_count = (uint32_t)r->chain.count;
     out->is_complete = r->own.is_complete;
     out->detached_generation = rotation_first_detached(r);
+    if (out->strict != NULL) {
+        out->strict->blocking_entry = rotation_blocking_entry(r);
+        out->strict->last_voided_entry = rotation_last_voided(r);
+        out->strict->refused_generation = r->strict.census.refused;
+    }
     out->held = made->held;
     out->missing = made->missing;
     out->skipped = made->skipped;

@@ -16,6 +16,6 @@ bool rotator_report_in(const Novakms__V1__GetRotationResponse *in, struct rotati
 Novakms__V1__HeldGeneration *rotator_held_out(const struct rotation_held *held, bool is_on_chain,
                                               struct arena *arena);
 /* Sets the fields of *out that describe the state, except `pending`. They live in the arena. Provisional
- * generations are omitted; with is_brief, so is `missing`. NOMEM. */
+ * generations are omitted; with is_brief, so is `missing`. It completes `strict` if that is present. NOMEM. */
 RC rotator_report_out(const struct rotation *r, bool is_brief, struct arena *arena,
                       Novakms__V1__GetRotationResponse *out);

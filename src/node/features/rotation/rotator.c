@@ -32,6 +32,8 @@ struct summary {
     uint32_t newest;
     uint32_t missing;
     uint32_t detached;
+    uint32_t refused;
+    bool awaits_members;
 };
 
 static struct summary summarize(struct rotator *self) {
@@ -42,7 +44,9 @@ static struct summary summarize(struct rotator *self) {
                                 .lacks_pin = !rotation_has_pin(r),
                                 .newest = rotation_newest(r),
                                 .missing = rotation_first_missing(r),
-                                .detached = rotation_first_detached(r) };
+                                .detached = rotation_first_detached(r),
+                                .refused = r->strict.census.refused,
+                                .awaits_members = rotation_is_strict(r) && r->has_chain };
         keys_rotation_unlock(self->cfg.shared->keys, r);
     }
     return out;
@@ -100,12 +104,25 @@ void rotator_locked_publish(struct rotator *self) {
                    "waiting for the generation that this build pins, 0x%s, or a descendant: from a "
                    "member, or from its custodians' shares",
                    hash);
+    } else if (now.refused != 0) {
+        status_set(&why, STATUS_UNAVAILABLE,
+                   "a member uses generation %" PRIu32
+                   ", which this strict build refuses; keep that member running, and check the "
+                   "build's pin and its \"reviewed\" and \"detached\" lines",
+                   now.refused);
     } else if (now.missing != 0) {
         status_set(&why, STATUS_UNAVAILABLE,
                    "waiting for generation %" PRIu32
                    " of the master secret: from a member, from its custodians' shares (novakmsctl "
-                   "recovery give), or until the owner skips it",
-                   now.missing);
+                   "recovery give), or until %s",
+                   now.missing,
+                   self->cfg.review != NULL
+                       ? "custodians void it (novakmsctl approve --final-generation)"
+                       : "the owner skips it");
+    } else if (now.awaits_members) {
+        status_set(&why, STATUS_UNAVAILABLE,
+                   "waiting for the members' generations, because the chain has an entry that this "
+                   "node does not use; a member must serve, or every listed instance must respond");
     } else {
         status_set(&why, STATUS_UNAVAILABLE, NOT_READ "%s%s",
                    self->failure.text[0] == '\0' ? "" : ": ", self->failure.text);

@@ -24,6 +24,7 @@ struct rotator_cfg {
     struct recovery *recovery;
     uint32_t threshold;           /* Of custodians; 0 if the build lists none. */
     uint8_t pin[KEYS_HASH_BYTES]; /* The hash of the build's pinned generation; all zero: none. */
+    const struct rotation_review *review; /* NULL unless the build is strict. */
     /* Reports why missing generations keep the node from serving, or NULL. It runs under this module's
      * lock. */
     void (*reason_cb)(void *ctx, const char *reason);

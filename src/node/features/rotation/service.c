@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
+#include "dispatch/checks.h"
 #include "features/rotation/feature.h"
 #include "features/rotation/internal.h"
 #include "features/rotation/report.h"
@@ -64,9 +65,32 @@ static RC pending_out(const struct rotator_pending *pending, struct arena *arena
     return OK;
 }
 
+/* Describes a strict build. rotator_report_out adds the state of its line. */
+static RC strict_out(const struct rotator_cfg *cfg, struct arena *arena,
+                     Novakms__V1__StrictLine **out) {
+    struct {
+        Novakms__V1__StrictLine message;
+        ProtobufCBinaryData detached[ROTATION_DETACHED_COUNT_MAX];
+    } *made = arena_take(arena, sizeof(*made));
+    const struct span pin = { cfg->pin, sizeof(cfg->pin) };
+    ENSURE(made != NULL, NOMEM);
+    novakms__v1__strict_line__init(&made->message);
+    made->message.pin = dispatch_bytes(span_is_zero(pin) ? SPAN_EMPTY : pin);
+    made->message.reviewed_entry = cfg->review->last_entry;
+    made->message.n_detached = cfg->review->detached_count;
+    made->message.detached = made->detached;
+    for (uint32_t i = 0; i < cfg->review->detached_count; i++) {
+        made->detached[i] =
+            dispatch_bytes((struct span){ cfg->review->detached[i], GENERATION_HASH_BYTES });
+    }
+    *out = &made->message;
+    return OK;
+}
+
 static RC locked_describe(struct request *q, Novakms__V1__GetRotationResponse *out) {
     struct rotator *self = q->self;
     struct arena *arena = rpc_call_arena(q->call);
+    TRY(self->cfg.review == NULL ? OK : strict_out(&self->cfg, arena, &out->strict));
     const struct rotation *r = rotator_locked_open(self);
     if (r != NULL) {
         const struct rc rc = rotator_report_out(r, q->is_brief, arena, out);
@@ -225,45 +249,9 @@ void rotator_abandon(const struct method_call *m, const Novakms__V1__AbandonRota
 
 /* ---- SkipGenerations ---- */
 
-/* Skips all entries or none. Sets bit i of *skipped if entry i was not skipped before. */
-static RC skip_all(struct rotation *r, const struct rotation_claim *claim, uint32_t *skipped,
-                   struct status *why) {
-    for (size_t i = 0; i < claim->entry_count; i++) {
-        const struct rotation_claim_entry *entry = &claim->entries[i];
-        if (entry->number > r->chain.count ||
-            !generation_hash_equal(r->chain.at[entry->number - 1].hash, entry->hash)) {
-            return rotation_skip(r, entry->number, entry->hash, why); /* Only explains. */
-        }
-    }
-    for (size_t i = 0; i < claim->entry_count; i++) {
-        const struct rotation_claim_entry *entry = &claim->entries[i];
-        *skipped |= r->own.is_skipped[entry->number] ? 0 : 1U << i;
-        TRY(rotation_skip(r, entry->number, entry->hash, why));
-    }
-    return OK;
-}
-
-static RC locked_skip(struct request *q, const struct rotation_claim *claim) {
-    struct rotation *r = NULL;
-    uint32_t skipped = 0;
-    TRY(locked_open(q, &r));
-    const struct rc rc = skip_all(r, claim, &skipped, &q->why);
-    keys_rotation_unlock(q->self->cfg.shared->keys, r);
-    for (size_t i = 0; i < claim->entry_count; i++) {
-        if ((skipped >> i & 1U) != 0) {
-            /* Event rotation.skipped: The owner skipped an entry on chain. */
-            LOG(WARN, "rotation.skipped", "generation=%" PRIu32, claim->entries[i].number);
-            rotator_audit(q->self, AUDIT_ROTATION_SKIPPED, &q->delegate, claim->entries[i].number,
-                          claim->entries[i].hash);
-        }
-    }
-    rotator_locked_publish(q->self);
-    return rc;
-}
-
 static RC skip(struct request *q, const struct rotation_claim *claim) {
     (void)pthread_mutex_lock(&q->self->mutex);
-    const struct rc rc = locked_skip(q, claim);
+    const struct rc rc = rotator_locked_skip(q->self, claim, &q->why);
     (void)pthread_mutex_unlock(&q->self->mutex);
     return rc;
 }

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a rotation: how far the pending generation has spread, and what stands in the way. */
-#include <inttypes.h>
-
 #include "base/clock.h"
 #include "features/rotation/internal.h"
 
@@ -56,9 +54,10 @@ void rotator_locked_pending(struct rotator *self, struct rotator_pending *out) {
 
 bool rotator_locked_may_rotate(struct rotator *self, struct status *why) {
     const struct rotation *r = rotator_locked_open(self);
-    uint32_t missing = 0;
+    struct status entries = { 0 };
+    bool is_blocked = false;
     if (r != NULL) {
-        missing = rotation_first_missing(r);
+        is_blocked = rotation_check_entries(r, &entries).err != E_OK;
         keys_rotation_unlock(self->cfg.shared->keys, r);
     }
     *why = self->obstacle;
@@ -69,11 +68,8 @@ bool rotator_locked_may_rotate(struct rotator *self, struct status *why) {
             "a build with NOVA_KMS_GENERATIONS");
     } else if (self->failure.text[0] != '\0') {
         status_set(why, STATUS_UNAVAILABLE, "%s", self->failure.text);
-    } else if (missing != 0) {
-        status_set(why, STATUS_FAILED_PRECONDITION,
-                   "this node lacks the secret of entry %" PRIu32
-                   " on chain; submit its shares, or skip it",
-                   missing);
+    } else if (is_blocked) {
+        status_set(why, STATUS_FAILED_PRECONDITION, "%s", entries.text);
     }
     return why->text[0] == '\0';
 }

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
 #include "keys/custodians.h"
 #include "test.h"
 
@@ -10,6 +12,8 @@
     "is a comment with a recipient that is not on the list; write it as \"age1... NAME\", or " \
     "delete it"
 #define ONLY_X25519 "shares are encrypted only to X25519 keys, as age-keygen makes them"
+#define STRICT "needed 2\n" ALICE " Alice Example\n" BOB "\napproval on\nStrict ON\n"
+#define DETACHED "detached 0x11111111111111111111111111111111111111111111111111111111111111"
 
 static struct row {
     const char *name;
@@ -19,6 +23,19 @@ static struct row {
     const char *why; /* NULL: it is right. */
 } rows[] = {
     { "empty", "", 0, 0, NULL },
+    { "strict", STRICT "reviewed 0", 2, 2, NULL },
+    { "strict_twice", STRICT "strict off", 0, 0, "line 6 repeats the \"strict\" line" },
+    { "strict_mistyped", "strict yes", 0, 0, "line 1 must be \"strict on\" or \"strict off\"" },
+    { "strict_alone", "strict on", 0, 0, "line 1 needs the line \"approval on\"" },
+    { "reviewed_alone", "reviewed 1", 0, 0, "line 1 needs the line \"strict on\"" },
+    { "reviewed_twice", STRICT "reviewed 0\nreviewed 1", 0, 0,
+      "line 7 repeats the \"reviewed\" line" },
+    { "reviewed_too_high", STRICT "reviewed 129", 0, 0,
+      "line 6 must be \"reviewed N\", with N from 0 to 128" },
+    { "detached_short", STRICT DETACHED, 0, 0,
+      "line 6 must be \"detached 0xHASH\", with 64 hex digits" },
+    { "detached_twice", STRICT DETACHED "aa\n" DETACHED "AA", 0, 0,
+      "line 7 repeats the hash of an earlier line" },
     { "comments", "# Nobody yet.\n\n  # needed 2\n", 0, 0, NULL },
     { "two", "needed 2\n" ALICE " Alice Example\n" BOB, 2, 2, NULL },
     { "from_windows",
@@ -148,11 +165,26 @@ static void test_approval(void **state) {
     assert_false(custodians.requires_approval);
 }
 
+static void test_review(void **state) {
+    (void)state;
+    struct custodians custodians;
+    struct status why = { 0 };
+    char text[2048] = STRICT "reviewed 128\n";
+    for (uint32_t i = 0; i <= ROTATION_DETACHED_COUNT_MAX; i++) {
+        assert_ok(custodians_read(span_str(text), &custodians, &why));
+        assert_true(custodians.is_strict && custodians.review.last_entry == GENERATION_MAX);
+        assert_int_equal(custodians.review.detached_count, i);
+        assert_true(
+            snprintf(text + strlen(text), sizeof(text) - strlen(text), DETACHED "%02x\n", i) > 0);
+    }
+    assert_int_equal(custodians.review.detached[3][GENERATION_HASH_BYTES - 1], 3);
+    assert_err(custodians_read(span_str(text), &custodians, &why), MALFORMED);
+}
+
 int main(void) {
-    struct CMUnitTest tests[4 + TEST_ROWS(rows)] = {
-        cmocka_unit_test(test_utf16),
-        cmocka_unit_test(test_count_limit),
-        cmocka_unit_test(test_approval),
+    struct CMUnitTest tests[5 + TEST_ROWS(rows)] = {
+        cmocka_unit_test(test_review),      cmocka_unit_test(test_utf16),
+        cmocka_unit_test(test_count_limit), cmocka_unit_test(test_approval),
         cmocka_unit_test(test_built_in),
     };
     size_t count = TEST_LISTED(tests);

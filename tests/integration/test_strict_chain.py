@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A strict cluster keeps every key when an entry arrives late, leaves the chain, or is reviewed by mistake."""
+from __future__ import annotations
+
+import pathlib
+import time
+from collections.abc import Iterator
+
+import pytest
+
+from strict_site import Site, strict_site
+
+
+@pytest.fixture(name="site")
+def make_site(tmp_path: pathlib.Path) -> Iterator[Site]:
+    with strict_site(tmp_path) as site:
+        yield site
+
+
+def back_up(site: Site, node: int) -> None:
+    site.insist(node, "backup", site.directory / "backup", "--measurement", site.world.measurement(1))
+
+
+def test_an_abandoned_rotation_reaches_the_chain_late(site: Site) -> None:
+    abandoned = site.prepare(1)
+    site.owner(1, "rotate", "--abandon", "--yes")
+    assert site.prepare(1).hash != abandoned.hash
+    site.append(abandoned)
+    state = site.until(1, "the late entry is pending", lambda state: state.pending.generation.is_on_chain)
+    assert [held.entry.hash for held in state.held] == [abandoned.hash] and not state.newest_generation
+    site.fetch()
+    site.await_generation(1, 1)
+    site.make_keys(1, 1)
+
+    # The next one arrives when no node has its secret any more, and no custodian a share.
+    forgotten = site.prepare(1)
+    site.owner(1, "rotate", "--abandon", "--yes")
+    back_up(site, 1)
+    site.lose(1)
+    site.append(forgotten)
+    site.give(site.add(), generation=1)
+    site.await_reason(2, "waiting for generation 2")
+    for user in site.users:
+        site.declare(user, abandoned.hash, 2)
+    site.insist(2, "restore", site.directory / "backup", "--yes")
+    site.assert_keys(2)
+
+
+def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
+    chain = site.net.chain
+    entry = site.prepare(1)
+    site.fetch()
+    before = int(chain.rpc("eth_blockNumber"), 16)
+    site.append(entry)
+    site.await_generation(1, 1)
+    site.make_keys(1, 1)
+    site.net.stop_blocks()
+    head = chain.rpc("eth_getBlockByNumber", "latest", False)
+    chain.rpc("anvil_reorg", int(head["number"], 16) - before, [])
+    chain.rpc("evm_mine", max(int(head["timestamp"], 16), int(time.time())))
+    site.net.start_blocks()
+    site.until(1, "the entry is gone", lambda state: state.entry_count == 0)
+    site.assert_keys(1)
+
+    joiner = site.add()
+    site.until(joiner, "the joiner holds the generation", lambda state: state.held)
+    site.append(entry)
+    site.await_generation(joiner, 1)
+    site.cluster.await_voters()
+    site.assert_keys(joiner)
+    back_up(site, 1)
+    site.lose(1, joiner)
+    site.give(site.add(), generation=1)
+    site.insist(3, "restore", site.directory / "backup", "--yes")
+    site.assert_keys(3)
+
+
+def test_a_build_that_omits_a_generation_in_use_does_not_serve(site: Site) -> None:
+    site.make_keys(1, site.rotate(1).generation)
+    listed = site.directory / "reviewed.txt"
+    listed.write_text(site.world.custodians.file.read_text() + "reviewed 1\n")
+    joiner = site.add(settings={"RECOVERY_CUSTODIANS": str(listed)})
+    state = site.until(joiner, "it reports the conflict", lambda state: state.strict.refused_generation == 1)
+    assert not state.is_complete and not state.held
+    site.await_reason(joiner, "which this strict build refuses")
+    site.assert_keys(1)
