@@ -64,7 +64,8 @@ def test_declarations_count_only_for_their_own_entries(site: Site) -> None:
     with fails(FAILED_PRECONDITION, "entry 3 is not confirmed"):
         world.respond(3, 3, final[3])
     with fails(INVALID_ARGUMENT, "needs final_generation_hash"):
-        world.respond(3, 3, approval_pb.ApprovalDecision(backup_hash=world.hash, last_voided_entry=1))
+        world.respond(3, 3, approval_pb.ApprovalDecision(
+            backup_hash=world.hash, last_voided_entry=1, **fields))
     with fails(UNAVAILABLE, "not in service"):
         world.respond(3, 3, approval_pb.ApprovalDecision(backup_hash=world.hash, **fields))
     response = world.respond(3, 3, final[1])
