@@ -35,11 +35,12 @@ class Site:
         return await_state(what, look, Member(self.net, node), every_s=0.3)
 
     def await_reason(self, node: int, text: str) -> None:
-        await_state("it reports " + text, lambda: text in (self.net.unready(self.cluster.node(node)) or ""),
+        await_state(text, lambda: text in (self.net.unready(self.cluster.node(node)) or ""),
                     Member(self.net, node), every_s=0.3)
 
     def owner(self, node: int, *words: object, code: int | None = 0) -> Done:
-        return ctl(*words, "--identity", self.net.dir / "owner.key", at=Member(self.net, node), code=code)
+        return ctl(*words, "--identity", self.net.dir / "owner.key", at=Member(self.net, node),
+                   code=code)
 
     def insist(self, node: int, *words: object) -> None:
         """Repeats a command of the owner until the node is ready for it."""
@@ -99,8 +100,8 @@ class Site:
     def make_keys(self, node: int, generation: int) -> None:
         name = f"key-{generation}"
         self.use(node, "KeyService/CreateKey", name=name, type=1, generation=generation)
-        self.keys[generation] = (self.use(node, "Derive", path=b"p", generation=generation).key,
-                                 self.use(node, "KeyService/Encrypt", name=name, plaintext=b"v").ciphertext)
+        encrypted = self.use(node, "KeyService/Encrypt", name=name, plaintext=b"v").ciphertext
+        self.keys[generation] = self.use(node, "Derive", path=b"p", generation=generation).key, encrypted
 
     def assert_keys(self, node: int) -> None:
         await_serving(Member(self.net, node))

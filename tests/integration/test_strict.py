@@ -57,8 +57,8 @@ def test_shares_alone_do_not_pass_a_wrong_entry(site: Site) -> None:
 def test_declarations_count_only_for_their_own_entries(site: Site) -> None:
     world = site.world
     fields = {"recipient": world.custodians.recipients[3], "until_unix_s": int(time.time()) + 3600}
-    final = [approval_pb.ApprovalDecision(final_generation_hash=world.hash, last_voided_entry=last, **fields)
-             for last in range(4)]
+    final = [approval_pb.ApprovalDecision(final_generation_hash=world.hash, last_voided_entry=last,
+                                          **fields) for last in range(4)]
     with fails(FAILED_PRECONDITION, "a strict build needs it"):
         world.respond(3, 3, final[0])
     with fails(FAILED_PRECONDITION, "entry 3 is not confirmed"):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A strict cluster keeps every key when an entry arrives late, leaves the chain, or is reviewed by mistake."""
+"""A strict cluster keeps every key despite a late entry, a reorganization or a mistaken build."""
 from __future__ import annotations
 
 import pathlib
@@ -26,7 +26,7 @@ def test_an_abandoned_rotation_reaches_the_chain_late(site: Site) -> None:
     site.owner(1, "rotate", "--abandon", "--yes")
     assert site.prepare(1).hash != abandoned.hash
     site.append(abandoned)
-    state = site.until(1, "the late entry is pending", lambda state: state.pending.generation.is_on_chain)
+    state = site.until(1, "it is pending", lambda state: state.pending.generation.is_on_chain)
     assert [held.entry.hash for held in state.held] == [abandoned.hash] and not state.newest_generation
     site.fetch()
     site.await_generation(1, 1)
@@ -80,7 +80,7 @@ def test_a_build_that_omits_a_generation_in_use_does_not_serve(site: Site) -> No
     listed = site.directory / "reviewed.txt"
     listed.write_text(site.world.custodians.file.read_text() + "reviewed 1\n")
     joiner = site.add(settings={"RECOVERY_CUSTODIANS": str(listed)})
-    state = site.until(joiner, "it reports the conflict", lambda state: state.strict.refused_generation == 1)
+    state = site.until(joiner, "it refuses", lambda state: state.strict.refused_generation == 1)
     assert not state.is_complete and not state.held
     site.await_reason(joiner, "which this strict build refuses")
     site.assert_keys(1)

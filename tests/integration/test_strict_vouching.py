@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A genuine strict node, the carrier, collects the real and a false generation before it reads their entries.
-It must not bring the real one to the false branch. The test has the owner's key and the retired generation 0."""
+"""A genuine strict node, the carrier, collects the real and a false generation before it reads their
+entries. It must not bring the real one to the false branch. The test has the owner's key and the retired
+generation 0."""
 from __future__ import annotations
 
 import contextlib
@@ -57,8 +58,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
 
 
 class Fork:
-    """On the true chain, entry 1 is ignored, 2 is real, and 3 is a second child of generation 0. The forged
-    chain makes a false entry 1 the first child, and 4 is its child."""
+    """On the true chain, entry 1 is ignored, 2 is real, and 3 is a second child of generation 0.
+    The forged chain makes a false entry 1 the first child, and 4 is its child."""
 
     def __init__(self, site: Site) -> None:
         self.site, root = site, site.world.hash
@@ -94,7 +95,8 @@ class Fork:
         self.reach()
         node, = site.net.add_nodes(start=False, settings=settings)
         member.victim = types.SimpleNamespace(
-            wallet=node["wallet"].lower(), tee_pubkey=lambda: bytes.fromhex(node["tee_pubkey"].removeprefix("0x")))
+            wallet=node["wallet"].lower(),
+            tee_pubkey=lambda: bytes.fromhex(node["tee_pubkey"].removeprefix("0x")))
         member.hash = site.world.hash
         member.lie = lambda _, asked: member.sealed(asked, secret=self.secrets[asked.wanted_hash].hex())
         member.handlers = {"GetStatus": lambda _: status, "GetRotation": lambda _: report}
@@ -128,7 +130,7 @@ def make_fork(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fork]:
 
 
 def test_on_the_true_chain_the_carrier_wipes_the_second_child(fork: Fork) -> None:
-    """No strict node takes that child, so a node without the setting supplies it, and counts as admitted."""
+    """No strict node takes that child, so an admitted node without the setting supplies it."""
     site = fork.site
     listed = site.directory / "not-strict.txt"
     listed.write_text(site.world.custodians.file.read_text().replace("strict on", ""))
@@ -140,7 +142,7 @@ def test_on_the_true_chain_the_carrier_wipes_the_second_child(fork: Fork) -> Non
     with ChainServer(site, []) as server:
         carrier = fork.load_carrier(server, deceived)
         server.entries = None
-        assert held(site.until(carrier, "it reads the entries", lambda state: state.entry_count)) == [2]
+        assert held(site.until(carrier, "it has entries", lambda state: state.entry_count)) == [2]
         assert held(site.state(deceived)) == [3]
 
 
@@ -150,5 +152,5 @@ def test_on_a_forged_chain_the_carrier_wipes_the_real_generation(fork: Fork) -> 
         deceived = fork.deceive(lying.settings, fork.low, fork.high)
         carrier = fork.load_carrier(server, deceived)
         server.entries = forged
-        assert held(site.until(carrier, "it reads the entries", lambda state: state.entry_count)) == [1, 4]
+        assert held(site.until(carrier, "it has entries", lambda state: state.entry_count)) == [1, 4]
         assert held(site.state(deceived)) == [1, 4]
