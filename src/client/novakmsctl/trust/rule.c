@@ -118,7 +118,7 @@ bool ctl_rule_of_view(const Novakms__V1__GetRotationResponse *view, struct custo
 RC ctl_rule_check(const struct custody_rule *rule, const struct generation_list *chain,
                   const Novakms__V1__GetRotationResponse *view, struct status *why) {
     if (view == NULL || view->master_secret_hash.len != GENERATION_HASH_BYTES) {
-        return FAIL(why, DENIED,
+        return FAIL(why, UNAVAILABLE,
                     "cannot be checked, because a serving node has not reported its generations");
     }
     const struct custody_line line = custody_trace(rule, chain, view->master_secret_hash.data);

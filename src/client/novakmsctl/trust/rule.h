@@ -12,6 +12,7 @@
 #define CTL_RULE_ADVICE                                                                        \
     "Add --strict RULE, as your own verification of the build has printed it. `--strict off` " \
     "accepts a build without \"strict on\", in which KMSRegistry's owner can fork the cluster."
+#define CTL_WRONG_ENTRY_PAGE "docs/operators/runbooks/wrong-entry.md"
 
 /* The value of --strict. */
 struct ctl_strict {
@@ -33,6 +34,6 @@ bool ctl_rule_detach(struct custody_rule *rule, const uint8_t *hash);
 bool ctl_rule_of_view(const Novakms__V1__GetRotationResponse *view, struct custody_rule *out);
 
 /* Checks that a build with this rule keeps every generation that a node uses, and stays on its line. `view` is a
- * result of ctl_node_rotation. DENIED, and *why completes "The build ...". */
+ * result of ctl_node_rotation. DENIED, or UNAVAILABLE without a view; *why completes "The build ...". */
 RC ctl_rule_check(const struct custody_rule *rule, const struct generation_list *chain,
                   const Novakms__V1__GetRotationResponse *view, struct status *why);

@@ -223,6 +223,34 @@ bool ctl_signers_is_forked(const struct generation_list *list, const uint8_t *ro
     return false;
 }
 
+/* Takes the rule from the anchor, or else from the node, if the user has verified its code. */
+static bool find_rule(const struct ctl_options *o, const struct ctl_node *node,
+                      struct custody_rule *out) {
+    const struct custody_rule *own = ctl_trust_rule(o, node->measurement);
+    if (own != NULL) {
+        *out = *own;
+    }
+    return ctl_trust_is_chosen(o->trust) &&
+           (own != NULL || ctl_rule_of_view(ctl_node_rotation(node), out));
+}
+
+/* Returns true if the node is strict, and generation `used` is the last of its line that custodians have not voided. */
+static bool ends_strict_line(const struct ctl_options *o, const struct on_chain *chain,
+                             const struct ctl_node *node, uint32_t used) {
+    const struct generation_list *list = &chain->generations.latest;
+    const rotation_view *view = ctl_node_rotation(node);
+    struct custody_rule rule = { 0 };
+    if (view == NULL || view->strict == NULL || !find_rule(o, node, &rule) || used > list->count ||
+        (used > 0 && !uses(view, &list->at[used - 1]))) {
+        return false;
+    }
+    const struct custody_line line = custody_trace(&rule, list, chain->cluster.secret_hash);
+    const uint8_t *hash = used == 0 ? line.root : list->at[used - 1].hash;
+    return line.traced.has_pin && line.traced.roles[used] == ROTATION_ON_LINE &&
+           (line.traced.last == used ||
+            rotation_line_is_final(list, line.root, hash, view->strict->last_voided_entry));
+}
+
 static enum ctl_exit compare_generations(const struct ctl_options *o, const struct on_chain *chain,
                                          const rotation_view *view, uint32_t used) {
     const struct generation_list *list = &chain->generations.latest;
@@ -236,6 +264,13 @@ static enum ctl_exit compare_generations(const struct ctl_options *o, const stru
     const uint32_t newest = find_newest(chain, ctl_trust_is_chosen(o->trust) ? view : NULL);
     if (newest <= used) {
         return CTL_DONE;
+    }
+    if (view != NULL && view->strict != NULL && view->n_missing == 0 &&
+        !ctl_trust_is_chosen(o->trust)) {
+        ctl_complain("the nodes say that entry %" PRIu32
+                     " on chain does not count; add --measurement to believe them.",
+                     newest);
+        return CTL_UNAVAILABLE;
     }
     ctl_complain("the chain has generation %" PRIu32
                  " of the master secret, but the nodes use %" PRIu32 ". %s.",
@@ -286,6 +321,9 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
         ctl_complain("the nodes' master secret is not the one that KMSRegistry names. Tell the "
                      "cluster's operator, who can run `novakmsctl doctor`.");
         return CTL_PERMISSION;
+    }
+    if (ends_strict_line(o, &chain, lead, signers->newest)) {
+        return CTL_DONE;
     }
     const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
     signers->is_forked =

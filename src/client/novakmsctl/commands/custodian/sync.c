@@ -326,11 +326,12 @@ static void conclude(struct sync *s) {
     } else if (p->unaccepted_id != 0) {
         SAY(s,
             "Decide: version %" PRIu64 " has instances, and you have not accepted its code. If you "
-            "have verified it, run `novakmsctl %s.",
+            "have verified it, run `novakmsctl %s.%s",
             p->unaccepted_id,
             ctl_recovery_has_approval(s->nodes) ? "approve 0xMEASUREMENT --identity KEY --text "
                                                   "SHARE_TEXT`, with your newest share's text"
-                                                : "anchor add 0xMEASUREMENT`");
+                                                : "anchor add 0xMEASUREMENT`",
+            s->options.trust->anchor.has_seen_strict ? " Add its --strict RULE." : "");
     } else if (s->lapses) {
         SAY(s, "Decide: " CTL_UNVOUCHED_TEXT);
     } else if (obsolete_count > 0) {

@@ -318,7 +318,11 @@ static bool check_generation(const struct ctl_survey *s, struct ctl_report *r) {
                            missing);
         advise_give(item);
         ctl_item_advise(
-            item, "Only if no such shares exist, the owner skips the entry with `rotate --skip`.");
+            item, "%s",
+            ctl_select(s, IS_MEMBER | HAS_SECRET, IS_STRICT).count > 0
+                ? "Only if no such shares exist, the owner skips the entry with `rotate --skip`."
+                : "Only if the entry is wrong, the custodians void it; see " CTL_WRONG_ENTRY_PAGE
+                  ".");
     }
     return missing != 0;
 }

@@ -55,12 +55,18 @@ static const struct {
                           "Keep the nodes running. If its hash is in your record of rotations, the "
                           "owner appends it again at once.",
                           "rotate --status" },
-    [TOPIC_DETACHED] = { "A generation in use is not on chain, or was skipped.",
-                         "A skipped generation stays detached, and the nodes cannot tell who "
+    [TOPIC_DETACHED] = { "A generation in use is not on chain, or is detached.",
+                         "A detached generation stays so, and the nodes cannot tell who "
                          "still has its shares. Once a threshold of custodians has confirmed that "
                          "they keep them, add --ignore generation-detached. An entry that leaves "
                          "the chain is then still reported, as generation-off-chain.",
                          "rotate --status" },
+    [TOPIC_DETACHED_MISSING] = { "These nodes lack a detached generation that their build lists.",
+                                 "A threshold of custodians submits its shares, by naming their "
+                                 "files in `recovery give`.",
+                                 "recovery status" },
+    [TOPIC_VOIDED] = { "The custodians have voided a wrong entry, which the build still counts.",
+                       "Upgrade to a build that has reviewed the entry.", NULL },
     [TOPIC_GENERATIONS_UNREADABLE] = { "These nodes cannot read KMSGenerations.",
                                        "Check the chain's servers, and the address in the build.",
                                        "rotate --status" },
@@ -179,6 +185,7 @@ void ctl_advise_pin(struct ctl_item *item, const struct ctl_survey *s) {
             "(it must be from a rotation that you ran, or generation 0's; custodians compare it "
             "with their records).",
             hash);
+        ctl_advise_rule(item, s);
     } else if (ctl_failing(s, TOPIC_ROTATION_OFF).count > 0) {
         ctl_item_advise(item,
                         "Set NOVA_KMS_GENERATIONS, so that later builds can pin a generation.");
@@ -205,7 +212,7 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     } else if (topic == TOPIC_CHAIN_STALE || topic == TOPIC_BACKUP_DUE ||
                topic == TOPIC_BACKUP_RETIRED || topic == TOPIC_ODYN_UNREACHABLE) {
         ctl_item_backup(item);
-    } else if (topic == TOPIC_PIN) {
+    } else if (topic == TOPIC_PIN || topic == TOPIC_VOIDED) {
         ctl_advise_pin(item, s);
     }
     if (topic == TOPIC_ROTATION && s->is_vulnerable) {
@@ -217,6 +224,9 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
 
 bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
     const struct ctl_set waiting = ctl_of_version(s, version_id, IS_MEMBER | AWAITS_APPROVAL);
+    if (ctl_check_rule(s, r, version_id)) {
+        return true;
+    }
     if (waiting.count == 0) {
         return false;
     }
@@ -233,15 +243,19 @@ bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64
                        version_id, tally != NULL ? strchr(tally, ':') : "");
     ctl_item_advise(item,
                     "If you did not enroll it, find out who did. Approved code gets every key.");
+    if (ctl_select(s, IS_WORKING | IS_STRICT, 0).count > 0 &&
+        ctl_of_version(s, version_id, IS_STRICT).count == 0) {
+        ctl_item_advise(item, "Its build switches `strict on` off.");
+    }
     const uint64_t serving_id = ctl_main_version(s, IS_WORKING, 0);
     if (serving_id != version_id) {
         ctl_item_advise(item, "To withdraw it instead, run `upgrade %" PRIu64 "`.", serving_id);
     }
     if (s->registry.is_app_registry) {
-        ctl_item_accept_code(item, "approve", " --sync");
+        ctl_item_accept_code(item, s, "approve", " --sync");
         return true;
     }
-    ctl_item_accept_code(item, "approve", " --identity key.txt --text \"$SHARE_TEXT\"");
+    ctl_item_accept_code(item, s, "approve", " --identity key.txt --text \"$SHARE_TEXT\"");
     ctl_item_advise(
         item,
         "$SHARE_TEXT is the text file beside their newest share, which rules out another cluster.");

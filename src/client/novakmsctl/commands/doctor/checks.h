@@ -56,6 +56,13 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
 const char *ctl_agreed_generation(const struct ctl_survey *s);
 /* Advises the Dockerfile's line that pins the newest generation, or says why there is none. */
 void ctl_advise_pin(struct ctl_item *item, const struct ctl_survey *s);
+/* Writes the rule under which a strict build keeps every node's generations. Returns false without an agreed
+ * generation, and while an entry is neither in use, skipped nor voided (check_rule.c). */
+bool ctl_agreed_rule(const struct ctl_survey *s, struct custody_rule *out);
+/* Advises the lines of custodians.txt that go with the pin, if a strict build needs any. */
+void ctl_advise_rule(struct ctl_item *item, const struct ctl_survey *s);
+/* Reports a strict version that would lose a generation, or has not been checked. */
+bool ctl_check_rule(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
 bool ctl_check_approval(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
 bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports members whose master secret is not the one on chain, or that there is no contract to compare with. */

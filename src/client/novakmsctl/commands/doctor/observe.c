@@ -13,6 +13,7 @@
 #include "novakmsctl/commands/doctor/responses.h"
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/entries.h"
 #include "novakmsctl/trust/evidence.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_inventory.h"
@@ -164,13 +165,48 @@ static void compare_file(const struct ctl_options *o, const struct ctl_nodes *no
     }
 }
 
-static void ask_generations(struct ctl_nodes *nodes, struct ctl_survey *s) {
+/* Compares the build of a strict node that is still joining with each serving node of another version. */
+static void check_rule(const struct ctl_options *o, const struct ctl_nodes *nodes,
+                       struct ctl_survey *s, size_t idx) {
+    const struct ctl_set old =
+        ctl_set_without(ctl_select(s, IS_WORKING, 0), ctl_of_version(s, s->at[idx].version_id, 0));
+    struct status *fault = &s->at[idx].rule_fault;
+    const struct generation_list *chain = NULL;
+    struct custody_rule rule = { 0 };
+    struct status why = { 0 };
+    if (old.count == 0) {
+        return;
+    }
+    if (!ctl_rule_of_view(ctl_node_rotation(&nodes->at[idx]), &rule)) {
+        status_set(fault, STATUS_UNAVAILABLE,
+                   "cannot be checked, because its node has not reported its rule");
+        return;
+    }
+    if (ctl_entries_read(o, &nodes->at[ctl_set_first(&old)], &chain, &why).err != E_OK) {
+        status_set(fault, STATUS_UNAVAILABLE, "cannot be checked: %s", why.text);
+        return;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        if (old.has[i] &&
+            ctl_rule_check(&rule, chain, ctl_node_rotation(&nodes->at[i]), fault).err != E_OK) {
+            return;
+        }
+    }
+}
+
+static void ask_generations(const struct ctl_options *o, struct ctl_nodes *nodes,
+                            struct ctl_survey *s) {
     const Novakms__V1__GetRotationResponse *views[CTL_INSTANCE_COUNT_MAX] = { 0 };
     ctl_nodes_ask_rotation(nodes);
     for (size_t i = 0; i < s->count; i++) {
         views[i] = ctl_node_rotation(&nodes->at[i]);
     }
     ctl_note_generations(s, views);
+    for (size_t i = 0; i < s->count; i++) {
+        if (ctl_instance_is(&s->at[i], IS_MEMBER | IS_STRICT, IS_WORKING)) {
+            check_rule(o, nodes, s, i);
+        }
+    }
 }
 
 /* ---- Pages. The calls do not report voters, backups and capacity. ---- */
@@ -273,7 +309,7 @@ RC ctl_observe(const struct ctl_options *o, struct ctl_nodes *nodes, struct ctl_
         }
     }
     compare_file(o, nodes, &inventory->app.dapp_contract, s);
-    ask_generations(nodes, s);
+    ask_generations(o, nodes, s);
     s->now_unix_s = clock_unix_ms() / 1000;
     return read_pages(o, s);
 }

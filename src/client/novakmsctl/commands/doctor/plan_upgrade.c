@@ -60,7 +60,7 @@ static struct ctl_item *withdraw(const struct plan *p, enum ctl_topic topic,
 
 /* Sync drops only revoked code. A custodian who has not approved the new code would be left with an empty anchor. */
 static void update_anchors(const struct plan *p, struct ctl_item *item) {
-    ctl_item_accept_code(item, "anchor add", "");
+    ctl_item_accept_code(item, p->s, "anchor add", "");
     for (size_t i = 0; i < item->change_count && item->line_count < CTL_LINE_COUNT_MAX; i++) {
         const char *measurement = p->s->versions[item->changes[i].id].measurement;
         if (!is_code_kept(p, measurement)) {
@@ -120,7 +120,7 @@ static void deploy(const struct plan *p, unsigned count) {
                               "first if the release can.");
     }
     if (p->upgraded.count == 0 && ctl_select(s, IS_WORKING | REQUIRES_APPROVAL, 0).count == 0) {
-        ctl_item_accept_code(item, "anchor add", "");
+        ctl_item_accept_code(item, s, "anchor add", "");
     }
 }
 

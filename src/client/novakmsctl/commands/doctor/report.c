@@ -81,11 +81,17 @@ struct ctl_line *ctl_item_mark_decision(struct ctl_item *item) {
     return line;
 }
 
-void ctl_item_accept_code(struct ctl_item *item, const char *command, const char *options) {
+void ctl_item_accept_code(struct ctl_item *item, const struct ctl_survey *s, const char *command,
+                          const char *options) {
     ctl_item_advise(item,
                     "Each custodian reviews the code, and sets $MEASUREMENT to the value that "
                     "tools/release/verify-image confirms against their own build.");
-    ctl_item_command(item, CTL_BY_CUSTODIAN, "%s \"$MEASUREMENT\"%s", command, options);
+    const bool is_strict = ctl_select(s, IS_STRICT, 0).count > 0;
+    if (is_strict) {
+        ctl_item_advise(item, "$STRICT is the rule that the same verification prints.");
+    }
+    ctl_item_command(item, CTL_BY_CUSTODIAN, "%s \"$MEASUREMENT\"%s%s", command,
+                     is_strict ? " --strict \"$STRICT\"" : "", options);
     (void)ctl_item_mark_decision(item);
 }
 

@@ -76,7 +76,8 @@ void ctl_item_command(struct ctl_item *item, enum ctl_actor actor, const char *f
 struct ctl_line *ctl_item_mark_decision(struct ctl_item *item);
 /* Appends a custodian's command that accepts the code $MEASUREMENT, and says how to obtain that value. The
  * registry's value never goes into such a command, because whoever enrolls a version chooses it. */
-void ctl_item_accept_code(struct ctl_item *item, const char *command, const char *options);
+void ctl_item_accept_code(struct ctl_item *item, const struct ctl_survey *s, const char *command,
+                          const char *options);
 /* Appends the command that repeats the procedure with "--option IDS", and sets needs_decision. */
 void ctl_item_again(struct ctl_item *item, const struct ctl_survey *s, const char *option,
                     const struct ctl_set *set);

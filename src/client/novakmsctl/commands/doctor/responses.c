@@ -77,6 +77,13 @@ static void note_recovery(struct ctl_instance *node,
     if (state->generations != NULL) {
         node->generation = state->generations->newest;
         node->missing_generation = state->generations->missing;
+        mark(node, IS_STRICT, state->generations->is_strict);
+        if (state->generations
+                ->is_strict) { /* Voided entries are listed too, but follow the newest. */
+            judge(node, TOPIC_DETACHED_MISSING,
+                  state->generations->n_skipped > 0 &&
+                      state->generations->skipped[0] < node->generation);
+        }
         judge(node, TOPIC_ROTATION, state->generations->pending != 0);
     }
 }
@@ -202,11 +209,41 @@ static void note_newest(struct ctl_instance *node, const rotation_view *view) {
     }
 }
 
+/* An entry may be reviewed only once the owner has skipped it, or the custodians have voided it. A detached generation
+ * of the running build stays, even if this node lacks it. */
+static void note_next_rule(struct ctl_instance *node, const rotation_view *view) {
+    struct custody_rule rule = { 0 };
+    if (view == NULL || !view->is_complete || view->n_missing > 0 ||
+        view->master_secret_hash.len != HASH_BYTES) {
+        return;
+    }
+    (void)ctl_rule_of_view(view, &rule);
+    const Novakms__V1__HeldGeneration *newest = ctl_newest_held(view);
+    memcpy(rule.pin, newest == NULL ? view->master_secret_hash.data : newest->entry->hash.data,
+           HASH_BYTES);
+    rule.review.last_entry = view->entry_count;
+    for (size_t i = 0; i < view->n_held; i++) {
+        const Novakms__V1__HeldGeneration *held = view->held[i];
+        if (held->is_used != held->is_on_chain ||
+            (held->is_used && !ctl_line_has(view, held) &&
+             !ctl_rule_detach(&rule, held->entry->hash.data))) {
+            return;
+        }
+    }
+    node->next_rule = rule;
+}
+
 void ctl_note_generations(struct ctl_survey *s,
                           const Novakms__V1__GetRotationResponse *const views[]) {
     for (size_t i = 0; i < s->count; i++) {
         struct ctl_instance *node = &s->at[i];
         note_newest(node, views[i]);
+        note_next_rule(node, views[i]);
+        if (views[i] != NULL && views[i]->strict != NULL) {
+            judge(node, TOPIC_VOIDED,
+                  views[i]->strict->blocking_entry != 0 &&
+                      views[i]->strict->last_voided_entry != 0);
+        }
         node->has_side_generation =
             views[i] == NULL ? node->generation > 1 : has_side_generation(views[i]);
         for (size_t k = 0; k < s->count; k++) {

@@ -130,7 +130,8 @@ enum ctl_lines ctl_lines_across(const struct ctl_survey *s, const struct ctl_set
 }
 
 bool ctl_may_have_forked(const struct ctl_survey *s, const struct ctl_set *set) {
-    return ctl_lines_across(s, set) != CTL_LINES_SAME;
+    const bool is_strict = ctl_select(s, IS_RUNNING | HAS_SECRET, IS_STRICT).count == 0;
+    return ctl_lines_across(s, set) > (is_strict ? CTL_LINES_UNEVEN : CTL_LINES_SAME);
 }
 
 unsigned ctl_wanted_count(const struct ctl_survey *s) {

@@ -50,6 +50,7 @@ enum {
     IS_LEAVING = 1 << 19,      /* The operator has been told to shut it down. */
     HAS_RECOVERED = 1 << 20,   /* It awaits shares no longer, and is about to use their secret. */
     IS_EXTRA = 1 << 21, /* It was started only to prove that an upgrade's nodes admit another. */
+    IS_STRICT = 1 << 22,
 };
 
 /* Some of a survey's instances, by index. */
@@ -92,7 +93,11 @@ struct ctl_instance {
     char generation_hash[CTL_HASH_TEXT_BYTES];
     struct ctl_set lacking; /* The instances that are not known to hold each of its generations. */
     uint8_t lines[CTL_INSTANCE_COUNT_MAX]; /* An enum ctl_lines for each other instance. */
-    bool has_side_generation;    /* It holds one that the shares of `generation` do not yield. */
+    bool has_side_generation; /* It holds one that the shares of `generation` do not yield. */
+    /* The rule of a strict build that would keep its generations. Its pin is zero if there is none. */
+    struct custody_rule next_rule;
+    /* Of a strict node that does not serve yet: completes "The build ...", if it must not be approved. */
+    struct status rule_fault;
     uint32_t missing_generation; /* 0: none. */
     uint32_t threshold;          /* 0: no custodians. */
     uint32_t custodian_count;
@@ -157,7 +162,7 @@ struct ctl_origin_finding {
     struct status why; /* For INVALID and UNSAVED. */
 };
 
-/* About 1.7 MiB, so keep it on the heap. */
+/* About 2 MiB, so keep it on the heap. */
 struct ctl_survey {
     uint64_t now_unix_s;
     bool is_head_old; /* No RPC server has a fresh block, so the registry may have changed since. */
@@ -223,7 +228,7 @@ struct ctl_set ctl_side_of(const struct ctl_survey *s, size_t idx);
 /* Returns the worst verdict on a node of the set and another node, if both have the secret. */
 enum ctl_lines ctl_lines_across(const struct ctl_survey *s, const struct ctl_set *set);
 /* Returns true if the operator must find the real side before they stop the set. A node that is merely ahead may be
- * the deceived one. */
+ * the deceived one, unless all are strict. */
 bool ctl_may_have_forked(const struct ctl_survey *s, const struct ctl_set *set);
 /* Returns how many nodes the cluster should have. */
 unsigned ctl_wanted_count(const struct ctl_survey *s);

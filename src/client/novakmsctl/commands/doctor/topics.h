@@ -53,6 +53,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
     X(FEW_NODES, "too-few-nodes", WARNING, "cluster", \
       "The cluster tolerates fewer failures, and none with fewer than three nodes.") \
     X(UNSETTLED, "voters-unsettled", WARNING, "runbooks/replication-failing", "The cluster tolerates fewer failures.") \
+    X(RULE, "wrong-rule", CRITICAL, "rotation", "The new build may not keep every generation.") \
     X(UNAPPROVED, "awaiting-approval", WARNING, "approval", "These instances do not get the master secret.") \
     X(ATTESTATION_FAILED, "attestation-failed", CRITICAL, "runbooks/attestation-failed", \
       "Unknown code may have the master secret.") \
@@ -86,6 +87,9 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "A recovery would not bring it back, even with its shares.") \
     X(DETACHED, "generation-detached", CRITICAL, "runbooks/generations", \
       "A recovery with only the newest shares would lose its keys and backups.") \
+    X(DETACHED_MISSING, "detached-missing", CRITICAL, "runbooks/generations", "Calls for its keys fail.") \
+    X(VOIDED, "entry-voided", WARNING, "runbooks/wrong-entry", \
+      "The cluster cannot rotate, and each new node needs the custodians' declaration.") \
     X(GENERATIONS_UNREADABLE, "generations-unreadable", WARNING, "runbooks/generations", \
       "The nodes miss a rotation, and new nodes do not serve.") \
     X(STORE_FILLING, "store-filling", WARNING, "runbooks/storage-full", "At the limit, writes fail.") \

@@ -33,11 +33,32 @@ static RC name_contracts(const struct ctl_options *o, const struct ctl_node *nod
     return OK;
 }
 
-/* Each field stays true only while every server supports it. */
+/* Each flag stays true only while every server supports it. */
 struct verdict {
+    const struct custody_rule *rule; /* Or NULL. */
     bool is_on_branch;
     bool is_confirmed;
 };
+
+static const uint8_t *newest_hash(const Novakms__V1__RecoveryGenerations *own,
+                                  const struct generation_list *chain, const uint8_t *root) {
+    if (own->newest == 0) {
+        return root;
+    }
+    /* The two differ only if a reorganization has replaced the node's entry. */
+    return own->newest_hash.len == GENERATION_HASH_BYTES ? own->newest_hash.data
+                                                         : chain->at[own->newest - 1].hash;
+}
+
+static bool may_give(const struct custody_rule *rule, const struct custody_share *share,
+                     const struct generation_list *chain, const uint8_t *root,
+                     const uint8_t *newest) {
+    if (rule == NULL) {
+        return custody_may_give(share, chain, root, newest);
+    }
+    const struct custody_line line = custody_trace(rule, chain, root);
+    return custody_line_may_give(&line, share, newest);
+}
 
 static RC judge(const struct ctl_options *o, const struct ctl_node *node,
                 const struct ctl_share_file *file, struct verdict *verdict, struct status *why) {
@@ -59,13 +80,10 @@ static RC judge(const struct ctl_options *o, const struct ctl_node *node,
             status_lead(why, "through the %s --chain-rpc, ", i == 0 ? "first" : "second");
             break;
         }
-        /* The two differ only if a reorganization has replaced the node's entry. */
-        const uint8_t *newest = own->newest_hash.len == GENERATION_HASH_BYTES
-                                    ? own->newest_hash.data
-                                    : seen->latest.at[own->newest - 1].hash;
+        const uint8_t *newest = newest_hash(own, &seen->latest, cluster.secret_hash);
         verdict->is_on_branch =
-            verdict->is_on_branch && custody_may_give(file->proof.is_whole ? &share : NULL,
-                                                      &seen->latest, cluster.secret_hash, newest);
+            verdict->is_on_branch && may_give(verdict->rule, file->proof.is_whole ? &share : NULL,
+                                              &seen->latest, cluster.secret_hash, newest);
         verdict->is_confirmed =
             verdict->is_confirmed && generation_hash_equal(newest, o->recovery.confirmed_hash);
     }
@@ -74,12 +92,14 @@ static RC judge(const struct ctl_options *o, const struct ctl_node *node,
 }
 
 enum ctl_exit ctl_branch_check(const struct ctl_options *o, const struct ctl_node *node,
-                               const struct ctl_share_file *file, bool *is_confirmed) {
+                               const struct ctl_share_file *file, const struct custody_rule *rule,
+                               bool *is_confirmed) {
     const uint32_t newest = ctl_recovery_generations(node)->newest;
-    struct verdict verdict = { true, true };
+    const bool is_strict = rule != NULL || ctl_recovery_generations(node)->is_strict;
+    struct verdict verdict = { rule, true, !is_strict };
     struct status why = { 0 };
     *is_confirmed = false;
-    if (newest == 0) {
+    if (newest == 0 && (rule == NULL || file->fields.generation == 0)) {
         return CTL_DONE; /* Generation 0 is on every branch. */
     }
     const struct rc rc = judge(o, node, file, &verdict, &why);
@@ -89,6 +109,16 @@ enum ctl_exit ctl_branch_check(const struct ctl_options *o, const struct ctl_nod
                      ", which could not be compared with the chain: %s. Nothing was given.",
                      node->server, newest, why.text);
         return CTL_UNAVAILABLE;
+    }
+    if (!verdict.is_on_branch && is_strict) {
+        ctl_complain(
+            "%s uses generation %" PRIu32 ", and %s. Nothing was given.", node->server, newest,
+            rule == NULL ? "only the build's rule shows whether it may get this share. Add "
+                           "--strict RULE, from your own verification"
+                         : "by the build's rule, that generation or this share is off the line. "
+                           "Submit a detached generation only after the newest is back. Otherwise "
+                           "compare `novakmsctl anchor` with your verification");
+        return CTL_PERMISSION;
     }
     if (!verdict.is_on_branch && !verdict.is_confirmed) {
         ctl_complain(

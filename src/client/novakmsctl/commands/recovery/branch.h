@@ -11,6 +11,8 @@
 /* Returns CTL_DONE if the share is known to be on the branch of the node's newest generation, or if
  * --confirm-generation has that generation's hash; *is_confirmed says whether it has. Otherwise prints an error.
  * Both servers of --chain-rpc must support the result. The node must have responded, and file->fields must name
- * the cluster's app, even if the share has no text. */
+ * the cluster's app, even if the share has no text. Unless `rule` is NULL, it decides instead, and nothing can be
+ * confirmed. */
 enum ctl_exit ctl_branch_check(const struct ctl_options *o, const struct ctl_node *node,
-                               const struct ctl_share_file *file, bool *is_confirmed);
+                               const struct ctl_share_file *file, const struct custody_rule *rule,
+                               bool *is_confirmed);

@@ -106,6 +106,11 @@ static bool would_give(const struct checking *c) {
         return false;
     }
     const struct client_measurements *accepted = ctl_trust_measurements(&trust);
+    if (ctl_trust_rule(&giving, node->measurement) != NULL
+            ? !ctl_recovery_generations(node)->is_strict
+            : !giving.strict.is_given && ctl_anchor_needs_rule(&trust.anchor, node->measurement)) {
+        return false;
+    }
     const bool has_approval = ctl_node_recovery(node)->requires_approval;
     if (accepted == NULL) {
         return !has_approval;
@@ -152,6 +157,27 @@ static void check_node(struct checking *c) {
     c->has[LAPSES] = ctl_trust_lapses(c->options->trust, node->measurement);
 }
 
+/* Returns true if the chain has a generation after the text's that the cluster needs. `node` may be NULL. */
+static bool has_later_entry(const struct checking *c, const struct share_text *text,
+                            const struct ctl_node *node) {
+    const struct custody_rule *rule =
+        node == NULL ? c->folder.rule : ctl_trust_rule(c->options, node->measurement);
+    struct custody_line line = { 0 };
+    if (rule != NULL) {
+        line = custody_trace(rule, &c->seen.latest, text->secret_hash);
+    } else if (node != NULL && ctl_recovery_generations(node)->is_strict) {
+        /* Without the rule, the node says which entries count, as other nodes do with their skips. */
+        return ctl_recovery_generations(node)->newest > text->generation;
+    }
+    for (uint32_t number = text->generation + 1; number <= c->seen.latest.count; number++) {
+        if ((!line.traced.has_pin || line.traced.roles[number] == ROTATION_ON_LINE) &&
+            (node == NULL || !ctl_recovery_is_skipped(node, number))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static RC check_chain(struct checking *c, const struct ctl_nodes *nodes, struct status *why) {
     const struct ctl_options *o = c->options;
     const struct ctl_node *node = ctl_recovery_newest(nodes);
@@ -178,10 +204,7 @@ static RC check_chain(struct checking *c, const struct ctl_nodes *nodes, struct 
         c->has[OTHER_BRANCH] = true;
         return OK;
     }
-    for (uint32_t number = text.generation + 1; number <= c->seen.latest.count; number++) {
-        c->has[OLD_GENERATION] =
-            c->has[OLD_GENERATION] || node == NULL || !ctl_recovery_is_skipped(node, number);
-    }
+    c->has[OLD_GENERATION] = has_later_entry(c, &text, node);
     /* The node's word counts too, because the server may be the cluster file's. */
     c->has[OLD_GENERATION] =
         c->has[OLD_GENERATION] ||

@@ -180,7 +180,7 @@ struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
     for (size_t i = 0; lineage->count > 0 && i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
         const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(node);
-        bool is_other = own->collecting != 0 && own->newest != 0 &&
+        bool is_other = !own->is_strict && own->collecting != 0 && own->newest != 0 &&
                         own->missing == lineage->at[lineage->count - 1].number;
         for (size_t k = 0; k < lineage->count; k++) {
             is_other = is_other && lineage->at[k].number != own->newest;

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
 
 #define APPROVAL_REASON "this cluster has required approval of its code"
@@ -43,6 +44,30 @@ static void pin_to_text(struct ctl_trust *trust, const struct share_text *text) 
     trust->source = CTL_TRUST_TEXT;
     trust->accepted.count = 1;
     memcpy(trust->accepted.at[0], text->measurement, sizeof(text->measurement));
+}
+
+enum ctl_exit ctl_custody_check_rule(const struct ctl_options *o, const struct ctl_node *node,
+                                     const uint8_t *measurement) {
+    const bool has_rule = ctl_trust_rule(o, measurement) != NULL;
+    const bool claims_rule = ctl_recovery_generations(node)->is_strict;
+    if (!o->strict.is_given && ctl_anchor_needs_rule(&o->trust->anchor, measurement)) {
+        ctl_complain(
+            "your anchor is of a strict cluster, and lacks the code of %s. " CTL_RULE_ADVICE,
+            node->server);
+        return CTL_USAGE;
+    }
+    if (has_rule && !claims_rule) {
+        ctl_complain("you have accepted the code of %s as strict, but it is not. Verify the build "
+                     "again, and tell the other custodians.",
+                     node->server);
+        return CTL_PERMISSION;
+    }
+    if (claims_rule && !has_rule && o->trust->source == CTL_TRUST_ANCHOR) {
+        ctl_warn(
+            "warning: this build is strict, but your anchor lacks its rule. Record it with "
+            "`novakmsctl anchor add 0xMEASUREMENT --strict RULE`, from your own verification.");
+    }
+    return CTL_DONE;
 }
 
 /* ---- The folder ---- */

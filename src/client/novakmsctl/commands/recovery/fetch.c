@@ -397,7 +397,8 @@ static enum ctl_exit open_and_save(struct fetching *f, const share_answer *answe
     CTL_TRY(out == &f->pending ? ctl_first_share_check_folder(f->dir, &out->text)
                                : ctl_first_share_check(f->options, f->dir, f->node, &out->text));
     const struct ctl_fork_offer offer = { f->node->server, &out->text, &out->lineage,
-                                          out == &f->pending };
+                                          out == &f->pending,
+                                          ctl_trust_rule(f->options, f->node->measurement) };
     const enum ctl_exit compared = ctl_fork_check(f->options, f->dir, &offer);
     f->has_forked = compared == CTL_PERMISSION;
     CTL_TRY(compared);
@@ -627,6 +628,7 @@ static enum ctl_exit fetch(struct fetching *f) {
     if (share == NULL) {
         return code;
     }
+    CTL_TRY(ctl_custody_check_rule(f->options, f->node, f->node->measurement));
     CTL_TRY(keep(f, share, &f->current));
     return share->pending_generation != 0 ? fetch_pending(f) : CTL_DONE;
 }

@@ -103,6 +103,11 @@ enum ctl_exit ctl_folder_init(struct ctl_folder *folder, const struct ctl_option
         folder->at[i].text.app_registry = listing.found.app_registry;
         folder->at[i].text.kms_app_id = listing.found.kms_app_id;
     }
+    struct ctl_anchor anchor = { 0 };
+    if (listing.found.kms_app_id != 0 && !ctl_anchor_read(o, &listing.found, &anchor)) {
+        return CTL_OTHER;
+    }
+    folder->rule = o->strict.is_given ? o->strict.rule : ctl_anchor_rule(&anchor);
     return CTL_DONE;
 }
 
@@ -121,62 +126,84 @@ RC ctl_share_read_generations(const char *url, const struct share_text *text,
     return chain_read_generations(chain, seen, why);
 }
 
-RC ctl_share_find_entry(const char *url, const struct share_text *text, bool *is_listed,
-                        struct status *why) {
+static enum ctl_entry judge_entry(const struct generation_list *chain,
+                                  const struct share_text *text, const struct custody_rule *rule) {
+    static const enum ctl_entry of_role[] = { [ROTATION_OFF_LINE] = CTL_ENTRY_OFF_LINE,
+                                              [ROTATION_ON_LINE] = CTL_ENTRY_COUNTS,
+                                              [ROTATION_DETACHED] = CTL_ENTRY_DETACHED };
+    if (text->generation > chain->count ||
+        !generation_hash_equal(chain->at[text->generation - 1].hash, text->generation_hash)) {
+        return CTL_ENTRY_ABSENT;
+    }
+    if (rule == NULL) {
+        return CTL_ENTRY_COUNTS;
+    }
+    const struct custody_line line = custody_trace(rule, chain, text->secret_hash);
+    return of_role[line.traced.roles[text->generation]];
+}
+
+RC ctl_share_find_entry(const char *url, const struct share_text *text,
+                        const struct custody_rule *rule, enum ctl_entry *out, struct status *why) {
     struct chain_generations *seen = calloc(1, sizeof(*seen));
     ENSURE(seen != NULL, NOMEM);
     const struct rc rc = ctl_share_read_generations(url, text, seen, why);
-    *is_listed =
-        rc.err == E_OK && text->generation <= seen->latest.count &&
-        generation_hash_equal(seen->latest.at[text->generation - 1].hash, text->generation_hash);
+    *out = rc.err == E_OK ? judge_entry(&seen->latest, text, rule) : CTL_ENTRY_ABSENT;
     free(seen);
     return rc;
 }
 
-enum standing { OTHER_SECRET, ABANDONED, ON_CHAIN };
+struct standing {
+    bool has_root; /* KMSRegistry has the share's generation 0. */
+    enum ctl_entry entry;
+};
 
-static RC look_up(const char *url, const struct share_text *text, enum standing *out,
-                  struct status *why) {
+static RC look_up(const char *url, const struct share_text *text, const struct custody_rule *rule,
+                  struct standing *out, struct status *why) {
     AUTO(chain_close) struct chain *chain = NULL;
     struct chain_cluster cluster;
-    bool is_listed = true;
     TRY(ctl_witness_open(&chain, url, text, why));
     TRY(chain_read_cluster(chain, &cluster, why));
-    if (!cluster.is_same_app || !generation_hash_equal(cluster.secret_hash, text->secret_hash)) {
-        *out = OTHER_SECRET;
-        return OK;
-    }
-    if (text->generation != 0) {
-        TRY(ctl_share_find_entry(url, text, &is_listed, why));
-    }
-    *out = is_listed ? ON_CHAIN : ABANDONED;
-    return OK;
+    out->has_root =
+        cluster.is_same_app && generation_hash_equal(cluster.secret_hash, text->secret_hash);
+    out->entry = out->has_root ? CTL_ENTRY_COUNTS : CTL_ENTRY_ABSENT;
+    return out->has_root && text->generation != 0
+               ? ctl_share_find_entry(url, text, rule, &out->entry, why)
+               : OK;
 }
 
 /* Marks a share. Returns false if the servers disagree. */
 static bool ask_servers(struct ctl_folder *folder, size_t idx, const char *const urls[],
                         size_t url_count) {
     struct ctl_folder_share *share = &folder->at[idx];
-    enum standing standing = OTHER_SECRET;
+    struct standing standing = { 0 };
     for (size_t i = 0; i < url_count; i++) {
         struct status why = { 0 };
-        const enum standing previous = standing;
-        const struct rc rc = look_up(urls[i], &share->text, &standing, &why);
+        const struct standing previous = standing;
+        const struct rc rc = look_up(urls[i], &share->text, folder->rule, &standing, &why);
         if (rc.err != E_OK) {
             status_complete(&why, rc);
             ctl_complain("%s could not be compared with the chain: %s.", share->path, why.text);
             share->is_unread = true;
             return true;
         }
-        if (i > 0 && standing != previous) {
+        if (i > 0 && (standing.has_root != previous.has_root || standing.entry != previous.entry)) {
             ctl_complain("the two servers of --chain-rpc disagree about the secret of %s. Nothing "
                          "was given.",
                          share->path);
             return false;
         }
     }
-    share->is_abandoned = standing == ABANDONED;
-    folder->described[idx].is_on_chain = standing == ON_CHAIN;
+    if (standing.entry == CTL_ENTRY_DETACHED) {
+        ctl_warn("keep %s, which is of a detached generation. In a recovery, submit it by name "
+                 "once the master secret is back.",
+                 share->path);
+    } else if (standing.entry == CTL_ENTRY_OFF_LINE) {
+        ctl_warn("warning: %s is not used, because the build's rule excludes its generation. If "
+                 "that rotation was real, the rule is wrong: tell the other custodians.",
+                 share->path);
+    }
+    share->is_abandoned = standing.has_root && standing.entry != CTL_ENTRY_COUNTS;
+    folder->described[idx].is_on_chain = standing.entry == CTL_ENTRY_COUNTS;
     return true;
 }
 

@@ -15,7 +15,8 @@ struct ctl_folder_share {
     bool is_damaged;   /* The key does not open it, or its text was altered. It is never chosen. */
     bool is_authentic; /* Every line of its text is. */
     bool is_unread;    /* The chain could not be read for it. */
-    bool is_abandoned; /* Its master secret is on chain, but its generation is not. */
+    bool
+        is_abandoned; /* Its master secret is on chain, but its generation is not, or is off the line. */
     bool is_chosen;
 };
 
@@ -26,7 +27,9 @@ struct ctl_folder {
     struct custody_share *described;
     size_t count;
     size_t damaged_count;
-    bool is_full;                          /* A share did not fit. */
+    const struct custody_rule
+        *rule;    /* If it is set, only generations of its line count as on chain. */
+    bool is_full; /* A share did not fit. */
     const struct ctl_folder_share *newest; /* One of the chosen shares, or NULL. */
     /* A share on chain of another branch, or NULL. If it is set, the custodian must name a file to give. */
     const struct ctl_folder_share *fork;
@@ -50,9 +53,11 @@ void ctl_folder_close(struct ctl_folder *folder);
 enum ctl_exit ctl_folder_choose(struct ctl_folder *folder, const char *const urls[],
                                 size_t url_count);
 
-/* Finds out whether KMSGenerations lists a text's generation, which is not 0. Errors as chain_read_generations. */
-RC ctl_share_find_entry(const char *url, const struct share_text *text, bool *is_listed,
-                        struct status *why);
+enum ctl_entry { CTL_ENTRY_ABSENT, CTL_ENTRY_COUNTS, CTL_ENTRY_DETACHED, CTL_ENTRY_OFF_LINE };
+/* Looks up a text's generation, which is not 0, in KMSGenerations. If the rule is NULL, every entry counts. Errors as
+ * chain_read_generations. */
+RC ctl_share_find_entry(const char *url, const struct share_text *text,
+                        const struct custody_rule *rule, enum ctl_entry *out, struct status *why);
 struct chain_generations;
 /* Reads the KMSGenerations contract of a text into *seen, which must be zeroed. Errors as chain_read_generations. */
 RC ctl_share_read_generations(const char *url, const struct share_text *text,

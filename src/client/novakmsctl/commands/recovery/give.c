@@ -363,9 +363,11 @@ static enum ctl_exit tell_json(const Novakms__V1__GiveShareResponse *given) {
     return ctl_json_print(object);
 }
 
-/* `was_serving`: the share went to a node in service, which had not lost the master secret. */
 static enum ctl_exit tell(const struct ctl_options *o, const struct share *share,
-                          const Novakms__V1__GiveShareResponse *given, bool was_serving) {
+                          const Novakms__V1__GiveShareResponse *given,
+                          const struct ctl_node *node) {
+    /* A node in service had not lost the master secret. */
+    const bool was_serving = ctl_node_status(node) != NULL && ctl_node_status(node)->serving;
     const uint32_t missing = given->missing_generation;
     *share->outcome = *given;
     if (o->json) {
@@ -384,7 +386,7 @@ static enum ctl_exit tell(const struct ctl_options *o, const struct share *share
     }
     if (missing != 0 &&
         (given->is_recovered || (has_text(share) && share->file->fields.generation < missing))) {
-        ctl_recovery_print_missing(stdout, missing, given->lacks_pin);
+        ctl_recovery_print_missing(node, missing, given->lacks_pin);
     }
     return CTL_DONE;
 }
@@ -399,7 +401,7 @@ static enum ctl_exit tell_unneeded(const struct ctl_options *o, const struct sha
     }
     none.needed = ctl_node_recovery(holder)->needed;
     none.is_recovered = true;
-    return tell(o, share, &none, false);
+    return tell(o, share, &none, holder);
 }
 
 static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
@@ -422,8 +424,13 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     }
     const Novakms__V1__GiveShareResponse *given =
         (const Novakms__V1__GiveShareResponse *)answer.message;
-    const Novakms__V1__GetStatusResponse *status = ctl_node_status(gift->node);
-    return tell(gift->options, gift->share, given, status != NULL && status->serving);
+    return tell(gift->options, gift->share, given, gift->node);
+}
+
+/* With --skip-attestation, the node may have proved no code. */
+static const uint8_t *code_of(const struct gift *gift) {
+    const struct span proved = { gift->node->measurement, sizeof(gift->node->measurement) };
+    return span_is_zero(proved) ? gift->testimony.measurement : proved.ptr;
 }
 
 static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_witnesses *witnesses,
@@ -438,8 +445,10 @@ static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_w
         return CTL_PERMISSION;
     }
     CTL_TRY(ctl_witnesses_ask(witnesses, &gift->node->wallet, &gift->testimony));
-    if (gift->needs_approval) {
-        CTL_TRY(ctl_branch_check(o, gift->node, share->file, &gift->is_confirmed));
+    CTL_TRY(ctl_custody_check_rule(o, gift->node, code_of(gift)));
+    const struct custody_rule *rule = ctl_trust_rule(o, code_of(gift));
+    if (gift->needs_approval || rule != NULL) {
+        CTL_TRY(ctl_branch_check(o, gift->node, share->file, rule, &gift->is_confirmed));
     }
     CTL_TRY(ctl_collector_verify(o, gift->node, &gift->testimony, &gift->attestation));
     if (!o->yes) {

@@ -7,6 +7,7 @@
 
 #include "novakmsctl/commands/recovery/folder.h"
 #include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/commands/recovery/witness.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
 #include "registry/chain_generations.h"
@@ -35,6 +36,27 @@ static RC check_chain(const struct ctl_options *o, const struct ctl_successor *s
         }
     }
     return OK;
+}
+
+/* If a reorganization put another child first, a strict cluster could be recovered only from the older shares. */
+static RC check_finality(const struct ctl_options *o, const struct ctl_successor *successor,
+                         struct status *why) {
+    if (ctl_trust_rule(o, successor->node->measurement) == NULL &&
+        !ctl_recovery_generations(successor->node)->is_strict) {
+        return OK;
+    }
+    AUTO(chain_close) struct chain *chain = NULL;
+    struct generation_entry entry = { .number = successor->text->generation };
+    memcpy(entry.hash, successor->text->generation_hash, sizeof(entry.hash));
+    struct rc rc = ctl_witness_open(&chain, o->where.rpc_url, successor->text, why);
+    if (rc.err == E_OK) {
+        rc = chain_check_final(chain, entry, why);
+    }
+    if (rc.err != E_OK) {
+        status_complete(why, rc);
+        status_lead(why, "until your RPC server shows that the rotation is final: ");
+    }
+    return rc;
 }
 
 RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *successor,
@@ -71,8 +93,9 @@ RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *
     if (rc.err != E_OK) {
         status_complete(why, rc);
         status_lead(why, "until KMSGenerations confirms the new share: ");
+        return rc;
     }
-    return rc;
+    return check_finality(o, successor, why);
 }
 
 struct listing {

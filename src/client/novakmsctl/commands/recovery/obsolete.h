@@ -16,7 +16,8 @@ struct ctl_successor {
 };
 
 /* Returns OK if the share replaces those of its ancestors: its node has proved code that the custodian chose,
- * custody_safe_count custodians have fetched, and the chain confirms its lineage. Otherwise *why completes
+ * custody_safe_count custodians have fetched, and the chain confirms its lineage, for a strict build with
+ * finality. Otherwise *why completes
  * "Keep your older shares ...". Blocks. */
 RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *successor,
                        struct status *why);

@@ -209,21 +209,21 @@ struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes, uint32_t 
     return best;
 }
 
-void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin) {
-    (void)fprintf(out,
-                  "generation %" PRIu32 " of the master secret is missing, and older shares do not "
-                  "yield it: custodians submit their files share-N-generation-%" PRIu32
-                  "-*.age with `novakmsctl recovery give`. ",
-                  generation, generation);
+void ctl_recovery_print_missing(const struct ctl_node *node, uint32_t generation, bool lacks_pin) {
+    printf("generation %" PRIu32 " of the master secret is missing, and older shares do not "
+           "yield it: custodians submit their files share-N-generation-%" PRIu32
+           "-*.age with `novakmsctl recovery give`. ",
+           generation, generation);
     if (lacks_pin) {
-        (void)fprintf(
-            out,
+        printf(
             "The build pins a generation, and serves only with shares of it or of a descendant\n");
+    } else if (ctl_recovery_generations(node)->is_strict) {
+        printf("Only if the entry is wrong, the custodians void it, as `novakmsctl rotate "
+               "--status` shows\n");
     } else {
-        (void)fprintf(out,
-                      "Only if no such shares exist, the owner skips it with `novakmsctl rotate "
-                      "--skip %" PRIu32 "`\n",
-                      generation);
+        printf("Only if no such shares exist, the owner skips it with `novakmsctl rotate "
+               "--skip %" PRIu32 "`\n",
+               generation);
     }
 }
 
@@ -415,7 +415,7 @@ static void print_generations(const struct ctl_node *node, bool is_collecting) {
     const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
     if (is_collecting) {
         if (generations->missing != 0) {
-            ctl_recovery_print_missing(stdout, generations->missing, generations->lacks_pin);
+            ctl_recovery_print_missing(node, generations->missing, generations->lacks_pin);
         }
         return;
     }

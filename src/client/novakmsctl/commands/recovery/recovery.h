@@ -103,5 +103,5 @@ bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generati
 /* Returns the node that collects the shares of an incomplete cluster, or NULL. It prefers a node that lacks
  * `generation`, which is 0 if unknown. All custodians who reach the same nodes choose the same. */
 struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes, uint32_t generation);
-/* Prints what to do about a generation that the cluster lacks. */
-void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin);
+/* Prints what to do about a generation that this node lacks. */
+void ctl_recovery_print_missing(const struct ctl_node *node, uint32_t generation, bool lacks_pin);

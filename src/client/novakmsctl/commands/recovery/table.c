@@ -42,11 +42,13 @@ static const struct ctl_option_use recovery_fetch_options[] = {
     CTL_CUSTODIAN_USES,
     { .name = "out", .help = "The directory for the share and its text.", .operand = "DIR" },
     CTL_FIRST_SHARE_USES,
+    { .name = "strict" },
     { 0 },
 };
 
 static const struct ctl_option_use recovery_check_options[] = {
     CTL_CUSTODIAN_USES,
+    { .name = "strict" },
     { 0 },
 };
 
@@ -67,6 +69,7 @@ static const struct ctl_option_use recovery_give_options[] = {
     { .name = "text",
       .help = "The share's text, which names its cluster. Default: share-N.txt beside SHARE." },
     { .name = "without-text" },
+    { .name = "strict" },
     { .name = "switch-branch" },
     { .name = "confirm-generation" },
     { .name = "skip-attestation",

@@ -43,9 +43,10 @@ static bool uses(const struct comparison *c, const uint8_t *hash) {
 /* Returns true if a server of the custodian's choice shows that the share's rotation is pending or abandoned. */
 static bool is_off_chain(const struct ctl_options *o, const struct share_text *text) {
     struct status why = { 0 };
-    bool is_listed = true;
+    enum ctl_entry entry = CTL_ENTRY_COUNTS;
     return o->where.rpc_url != NULL && !o->cluster.names_rpc_url &&
-           ctl_share_find_entry(o->where.rpc_url, text, &is_listed, &why).err == E_OK && !is_listed;
+           ctl_share_find_entry(o->where.rpc_url, text, NULL, &entry, &why).err == E_OK &&
+           entry == CTL_ENTRY_ABSENT;
 }
 
 static void compare_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {

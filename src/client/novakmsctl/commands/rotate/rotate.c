@@ -164,6 +164,7 @@ static enum ctl_exit show_result(const struct run *run) {
     ctl_rotation_show_nodes(stdout, run->nodes);
     printf("\nEvery responding node uses generation %" PRIu32 ".\n", run->state.newest);
     if (run->shown != NULL) {
+        printf("Record its hash, and its signer from `novakmsctl verify`.\n");
         printf("Take a new backup now. Keys of older generations stay as exposed as they were:\n"
                "applications must move to the new generation themselves.\n");
     }
@@ -188,6 +189,11 @@ static bool refuse_dead_end(const struct run *run) {
         ctl_complain("the cluster has forked, so the nodes will not switch; see `novakmsctl rotate "
                      "--status`, and follow "
                      "docs/operators/runbooks/generations.md.");
+    } else if (state->step == CTL_STEP_MISSING && state->view->strict != NULL) {
+        ctl_complain("no responding node has the secret of entry %" PRIu32
+                     " on chain. Custodians submit its shares, or void it if it is wrong; "
+                     "see " CTL_WRONG_ENTRY_PAGE ".",
+                     state->generation);
     } else if (state->step == CTL_STEP_MISSING) {
         ctl_complain(
             "no responding node has the secret of entry %" PRIu32
@@ -309,6 +315,16 @@ static enum ctl_exit abandon(struct run *run) {
 
 static enum ctl_exit skip(struct run *run) {
     enum ctl_exit code = CTL_DONE;
+    bool can_skip = false;
+    for (size_t i = 0; i < run->nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&run->nodes->at[i]);
+        can_skip = can_skip || (view != NULL && view->strict == NULL);
+    }
+    if (!can_skip) {
+        ctl_complain("this cluster is strict, so only its custodians can void an entry; "
+                     "see " CTL_WRONG_ENTRY_PAGE ".");
+        return CTL_OTHER;
+    }
     if (!ctl_rotation_skip(run->o, run->nodes, &run->state, &code)) {
         return code;
     }

@@ -172,10 +172,10 @@ bool ctl_rotation_abandon(const struct ctl_options *o, struct ctl_nodes *nodes,
 
 /* ---- Skipping ---- */
 
-/* Accepts NULL for the response. */
+/* Accepts NULL for the response. A strict node has nothing to skip. */
 static const Novakms__V1__GenerationEntry *find_missing(const rotation_view *view,
                                                         uint32_t number) {
-    for (size_t i = 0; view != NULL && i < view->n_missing; i++) {
+    for (size_t i = 0; view != NULL && view->strict == NULL && i < view->n_missing; i++) {
         if (view->missing[i]->generation == number) {
             return view->missing[i];
         }

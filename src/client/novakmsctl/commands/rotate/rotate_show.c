@@ -178,7 +178,14 @@ static void show_wrong_entries(FILE *out, const struct ctl_rotation *state) {
     if (is_full) {
         (void)fprintf(out, "KMSGenerations is full, so the cluster cannot rotate again.\n");
     }
-    if (has_wrong && recovery != NULL && recovery->requires_approval) {
+    if (view->strict != NULL && view->strict->blocking_entry != 0 &&
+        view->strict->last_voided_entry != 0) {
+        (void)fprintf(out,
+                      "The custodians have voided the entries up to %" PRIu32
+                      ". To finish, upgrade with --pin.\n",
+                      view->strict->last_voided_entry);
+    }
+    if (view->strict == NULL && has_wrong && recovery != NULL && recovery->requires_approval) {
         (void)fprintf(out, "After a wrong entry, even a skipped one, an upgrade needs %s\n",
                       is_full
                           ? "the custodians' declaration on each node:\nnovakmsctl approve "
@@ -229,8 +236,9 @@ static void show_missing(FILE *out, const struct ctl_nodes *nodes,
         state->generation, hash);
     for (size_t i = 0; i < nodes->count; i++) {
         if (ctl_node_status(&nodes->at[i]) == NULL) {
-            (void)fprintf(out, "First reach the nodes that do not respond. If one of them uses it, "
-                               "a skip forks the cluster.\n");
+            (void)fprintf(
+                out, "First reach the nodes that do not respond. If one of them uses it, %s.\n",
+                state->view->strict != NULL ? "it is real" : "a skip forks the cluster");
             break;
         }
     }
@@ -240,6 +248,17 @@ static void show_missing(FILE *out, const struct ctl_nodes *nodes,
         if (ctl_recovery_generations(&nodes->at[i])->lacks_pin) {
             return; /* No skip replaces a pinned generation. */
         }
+    }
+    if (state->view->strict != NULL) {
+        (void)fprintf(
+            out,
+            "If the entry is wrong, each custodian voids it, with the hash of the last real "
+            "generation\nfrom their own records, and you then upgrade; see " CTL_WRONG_ENTRY_PAGE
+            ".\n"
+            "    novakmsctl approve --final-generation HASH --void-through %" PRIu32
+            " --identity KEY --text SHARE_TEXT\n",
+            state->view->entry_count);
+        return;
     }
     (void)fprintf(
         out,
@@ -348,7 +367,10 @@ void ctl_rotation_show_nodes(FILE *out, const struct ctl_nodes *nodes) {
         } else if (view->master_secret_hash.len == 0) {
             (void)fprintf(out, "  has no master secret\n");
         } else {
-            (void)fprintf(out, "  generation %" PRIu32 "%s\n", view->newest_generation,
+            (void)fprintf(out, "  generation %" PRIu32 "%s%s\n", view->newest_generation,
+                          view->strict != NULL && view->strict->last_voided_entry != 0
+                              ? ", declared final"
+                              : "",
                           view->is_complete ? "" : ", out of service until it has all generations");
         }
     }
@@ -435,6 +457,14 @@ static json_t *node_json(const struct ctl_node *node) {
                      "is_complete", view->is_complete, "error");
 }
 
+/* Omits the rule, which a custodian must not copy from a node. */
+static json_t *strict_json(const Novakms__V1__StrictLine *strict) {
+    return strict == NULL
+               ? NULL
+               : json_pack("{s:I,s:I}", "blocking_entry", (json_int_t)strict->blocking_entry,
+                           "voided_through", (json_int_t)strict->last_voided_entry);
+}
+
 enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
                                       const struct ctl_rotation *state) {
     static const char *const names[] = {
@@ -463,10 +493,10 @@ enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
         }
     }
     return ctl_json_print(json_pack(
-        "{s:s,s:I,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "state", names[state->step],
+        "{s:s,s:I,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o,s:o*}", "state", names[state->step],
         "newest_generation", (json_int_t)state->newest, "generation", (json_int_t)state->generation,
         "obstacle", state->obstacle == NULL ? json_null() : ctl_json_text(state->obstacle),
         "pending", pending_json(nodes, state), "transaction", transaction_json(state), "missing",
         missing, "skipped", skipped, "nodes", list, "is_forked", state->is_forked, "detached",
-        detached));
+        detached, "strict", strict_json(state->view->strict)));
 }
