@@ -97,7 +97,7 @@ const struct cli_option ctl_shared_options[] = {
     CLI_IDENTITY_OPTION(CTL_IDENTITY_OPTIONS, "The caller's key file."),
     { "anchor-dir", "DIR", "NOVAKMS_ANCHOR_DIR", CTL_CLUSTER_OPTIONS, cli_parse_text,
       CTL_FIELD(anchor_dir), "a directory", "Where your anchors are. Default ~/.novakms/anchors." },
-    { "strict", "RULE", NULL, 0, ctl_parse_strict, CTL_FIELD(strict),
+    { "strict-rule", "RULE", NULL, 0, ctl_parse_strict, CTL_FIELD(strict),
       "given once, as off or as PIN,REVIEWED[,DETACHED]... from your verification of the build",
       "The build's rule for generations, as your own verification has printed it; or off, to "
       "accept a build without \"strict on\"." },

@@ -33,7 +33,7 @@ struct ctl_anchor {
         *rules[CLIENT_MEASUREMENT_COUNT_MAX]; /* Static. NULL: the build is not strict. */
 };
 
-/* Returns true if this code may be accepted only with --strict: it is new to an anchor that has been strict. */
+/* Returns true if this code may be accepted only with --strict-rule: it is new to an anchor that has been strict. */
 bool ctl_anchor_needs_rule(const struct ctl_anchor *anchor, const uint8_t *measurement);
 /* Returns the rule of the last entry if all entries have a rule, and otherwise NULL. */
 const struct custody_rule *ctl_anchor_rule(const struct ctl_anchor *anchor);

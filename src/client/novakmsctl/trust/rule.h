@@ -9,12 +9,13 @@
 
 #define CTL_RULE_TEXT_BYTES \
     ((1 + ROTATION_DETACHED_COUNT_MAX) * (3 + 2 * GENERATION_HASH_BYTES) + 8)
-#define CTL_RULE_ADVICE                                                                        \
-    "Add --strict RULE, as your own verification of the build has printed it. `--strict off` " \
+#define CTL_RULE_ADVICE                                                              \
+    "Add --strict-rule RULE, as your own verification of the build has printed it. " \
+    "`--strict-rule off` "                                                           \
     "accepts a build without \"strict on\", in which KMSRegistry's owner can fork the cluster."
 #define CTL_WRONG_ENTRY_PAGE "docs/operators/runbooks/wrong-entry.md"
 
-/* The value of --strict. */
+/* The value of --strict-rule. */
 struct ctl_strict {
     bool is_given;
     const struct custody_rule *rule; /* NULL: off. */

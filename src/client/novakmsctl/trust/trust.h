@@ -40,7 +40,7 @@ bool ctl_trust_replaces_anchor(const struct ctl_options *o);
 bool ctl_trust_is_chosen(const struct ctl_trust *trust);
 /* Returns true if the anchor has a measurement only because of an approval that is not confirmed yet. */
 bool ctl_trust_lapses(const struct ctl_trust *trust, const uint8_t *measurement);
-/* Returns the static rule of this code, from --strict or else from the anchor; NULL if it has none. */
+/* Returns the static rule of this code, from --strict-rule or else from the anchor; NULL if it has none. */
 const struct custody_rule *ctl_trust_rule(const struct ctl_options *o, const uint8_t *measurement);
 /* Returns a static phrase that completes "the measurement is not ...". */
 const char *ctl_trust_origin(const struct ctl_trust *trust);

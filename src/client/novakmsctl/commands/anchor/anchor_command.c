@@ -109,7 +109,7 @@ enum ctl_exit ctl_anchor_command(const struct ctl_options *o) {
         return CTL_USAGE;
     }
     if (o->strict.is_given && (change.kind != CTL_ANCHOR_ADD || change.measurements.count != 1)) {
-        ctl_complain("--strict describes one build, so it needs add with one MEASUREMENT.");
+        ctl_complain("--strict-rule describes one build, so it needs add with one MEASUREMENT.");
         return CTL_USAGE;
     }
     if (cluster.kms_app_id == 0) {

@@ -4,7 +4,7 @@
 #include "novakmsctl/commands/groups.h"
 
 static const struct ctl_option_use anchor_options[] = {
-    { .name = "strict" },
+    { .name = "strict-rule" },
     { 0 },
 };
 

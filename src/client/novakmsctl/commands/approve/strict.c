@@ -23,9 +23,10 @@ static enum ctl_exit check_rule(const struct ctl_options *o, const struct ctl_no
         return CTL_UNAVAILABLE;
     }
     if (ctl_rule_check(rule, chain, ctl_node_rotation(node), &why).err != E_OK) {
-        ctl_complain("by its rule and the report of %s, this build %s. Compare --strict with your "
-                     "verification, and ask the operator for a new build. Nothing was approved.",
-                     node->server, why.text);
+        ctl_complain(
+            "by its rule and the report of %s, this build %s. Compare --strict-rule with your "
+            "verification, and ask the operator for a new build. Nothing was approved.",
+            node->server, why.text);
         return CTL_PERMISSION;
     }
     return CTL_DONE;

@@ -5,7 +5,7 @@
 
 #include "novakmsctl/trust/nodes.h"
 
-/* Before an approval. Requires --strict if the anchor or a serving node is strict, unless the anchor has the code's
+/* Before an approval. Requires --strict-rule if the anchor or a serving node is strict, unless the anchor has the code's
  * rule. Refuses a rule under which the cluster would lose a generation. */
 enum ctl_exit ctl_strict_check_code(const struct ctl_options *o, struct ctl_nodes *nodes,
                                     const uint8_t *measurement);

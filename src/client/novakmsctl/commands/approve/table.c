@@ -29,7 +29,7 @@ static const struct ctl_option_use approve_options[] = {
     CTL_CUSTODIAN_USES,
     { .name = "ttl", .help = "The approval expires after TIME. Default 1d, at most 30d." },
     { .name = "text", .help = "Accept only the cluster that this text of a share names." },
-    { .name = "strict" },
+    { .name = "strict-rule" },
     { .name = "sync" },
     { .name = "withdraw" },
     { .name = "backup", .instead_of_repeating = "run it once for each backup" },
@@ -46,7 +46,7 @@ static const char *check_approve(const struct ctl_options *o) {
         return "--sync follows only the approval of a MEASUREMENT.";
     }
     if (o->strict.is_given && (o->operand_count == 0 || given->withdraw)) {
-        return "--strict goes only with the approval of a MEASUREMENT.";
+        return "--strict-rule goes only with the approval of a MEASUREMENT.";
     }
     if (given->void_through > (given->final_generation != NULL ? GENERATION_MAX : 0)) {
         return "--void-through needs --final-generation, and a number from 1 to 128.";

@@ -331,7 +331,7 @@ static void conclude(struct sync *s) {
             ctl_recovery_has_approval(s->nodes) ? "approve 0xMEASUREMENT --identity KEY --text "
                                                   "SHARE_TEXT`, with your newest share's text"
                                                 : "anchor add 0xMEASUREMENT`",
-            s->options.trust->anchor.has_seen_strict ? " Add its --strict RULE." : "");
+            s->options.trust->anchor.has_seen_strict ? " Add its --strict-rule RULE." : "");
     } else if (s->lapses) {
         SAY(s, "Decide: " CTL_UNVOUCHED_TEXT);
     } else if (obsolete_count > 0) {

@@ -91,7 +91,7 @@ void ctl_item_accept_code(struct ctl_item *item, const struct ctl_survey *s, con
         ctl_item_advise(item, "$STRICT is the rule that the same verification prints.");
     }
     ctl_item_command(item, CTL_BY_CUSTODIAN, "%s \"$MEASUREMENT\"%s%s", command,
-                     is_strict ? " --strict \"$STRICT\"" : "", options);
+                     is_strict ? " --strict-rule \"$STRICT\"" : "", options);
     (void)ctl_item_mark_decision(item);
 }
 

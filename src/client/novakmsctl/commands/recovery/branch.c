@@ -114,7 +114,7 @@ enum ctl_exit ctl_branch_check(const struct ctl_options *o, const struct ctl_nod
         ctl_complain(
             "%s uses generation %" PRIu32 ", and %s. Nothing was given.", node->server, newest,
             rule == NULL ? "only the build's rule shows whether it may get this share. Add "
-                           "--strict RULE, from your own verification"
+                           "--strict-rule RULE, from your own verification"
                          : "by the build's rule, that generation or this share is off the line. "
                            "Submit a detached generation only after the newest is back. Otherwise "
                            "compare `novakmsctl anchor` with your verification");

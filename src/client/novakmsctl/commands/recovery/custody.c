@@ -63,9 +63,9 @@ enum ctl_exit ctl_custody_check_rule(const struct ctl_options *o, const struct c
         return CTL_PERMISSION;
     }
     if (claims_rule && !has_rule && o->trust->source == CTL_TRUST_ANCHOR) {
-        ctl_warn(
-            "warning: this build is strict, but your anchor lacks its rule. Record it with "
-            "`novakmsctl anchor add 0xMEASUREMENT --strict RULE`, from your own verification.");
+        ctl_warn("warning: this build is strict, but your anchor lacks its rule. Record it with "
+                 "`novakmsctl anchor add 0xMEASUREMENT --strict-rule RULE`, from your own "
+                 "verification.");
     }
     return CTL_DONE;
 }

@@ -42,13 +42,13 @@ static const struct ctl_option_use recovery_fetch_options[] = {
     CTL_CUSTODIAN_USES,
     { .name = "out", .help = "The directory for the share and its text.", .operand = "DIR" },
     CTL_FIRST_SHARE_USES,
-    { .name = "strict" },
+    { .name = "strict-rule" },
     { 0 },
 };
 
 static const struct ctl_option_use recovery_check_options[] = {
     CTL_CUSTODIAN_USES,
-    { .name = "strict" },
+    { .name = "strict-rule" },
     { 0 },
 };
 
@@ -69,7 +69,7 @@ static const struct ctl_option_use recovery_give_options[] = {
     { .name = "text",
       .help = "The share's text, which names its cluster. Default: share-N.txt beside SHARE." },
     { .name = "without-text" },
-    { .name = "strict" },
+    { .name = "strict-rule" },
     { .name = "switch-branch" },
     { .name = "confirm-generation" },
     { .name = "skip-attestation",
