@@ -2,6 +2,7 @@
 """With `strict on`, a wrong entry costs an upgrade and never a key. The tests continue one story."""
 from __future__ import annotations
 
+import importlib
 import time
 from collections.abc import Iterator
 
@@ -12,7 +13,8 @@ from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, PERMISSION_DENIED, UNAVAILABLE, fails, program
 from scenario import run
 from strict_site import Site, strict_site
-from test_approval import approval_pb
+
+approval_pb = importlib.import_module("novakms.v1.approval_pb2")
 
 
 @pytest.fixture(scope="module", name="site")
