@@ -122,7 +122,7 @@ def strict_site(directory: pathlib.Path) -> Iterator[Site]:
         cluster.await_voters()
         site = Site(World(cluster, custodians), directory)
         for user in site.users:
-            user.run("anchor", "add", site.world.measurement(1), "--strict", "none,0")
+            user.run("anchor", "add", site.world.measurement(1), "--strict-rule", "none,0")
         site.fetch()
         site.make_keys(1, 0)
         yield site

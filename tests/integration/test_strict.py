@@ -95,7 +95,7 @@ def test_an_upgrade_allows_rotation_again(site: Site) -> None:
     site.cluster.await_voters(3)
     site.net.enroll_version(KMS_APP_ID)
     for user in site.users:
-        user.approve(site.world.measurement(2), "--strict", "none,2")
+        user.approve(site.world.measurement(2), "--strict-rule", "none,2")
     new = site.add(version=2, settings={"RECOVERY_CUSTODIANS": str(listed)})
     site.cluster.await_voters(3, new)
     site.net.stop_on_chain(site.cluster.node(3))
