@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "features/backup/check.h"
 #include "features/backup/taking.h"
+#include "formats/backup_check.h"
 
 /* ---- CheckBackup ---- */
 

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "dispatch/records.h"
-#include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
+#include "formats/key_record.h"
 
 /* Ends a message that refuses a call because of generations. */
 #define KEY_USE_ADVICE "An application file avoids this"

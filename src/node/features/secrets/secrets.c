@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores, reads and lists the secrets of an application (secrets.h). Each is one internal record:
- *
- *   u8(1) || u8(is deleted) || u64(issued_unix_ms) || u64(set_unix_ms) || set_by || owner || value
+/* Stores, reads and lists the secrets of an application (secrets.h). Each is one internal record.
  *
  * The time of issue orders all changes of a secret. A deleted secret therefore keeps its record, without
  * the value, until every text that was issued before the delete has expired. */
@@ -12,41 +10,15 @@
 #include "dispatch/checks.h"
 #include "dispatch/records.h"
 #include "formats/permission.h"
+#include "formats/secret_record.h"
 
-#define FORMAT 1u
-#define HEADER_BYTES (2 + 2 * 8 + 2 * WALLET_BYTES)
 /* The extra hour covers the differences between clocks. */
 #define DELETED_TTL_MS (((uint64_t)PASS_S_MAX + 3600) * 1000)
 
-/* The spans borrow from the record. */
-struct stored {
-    bool is_deleted;
-    uint64_t issued_unix_ms;
-    uint64_t set_unix_ms;
-    struct span set_by;
-    struct span owner;
-    struct span value;
-};
-
 /* ---- The record ---- */
 
-static RC parse(struct span plain, struct stored *out) {
-    struct reader r = { plain.ptr, plain.len };
-    uint8_t format = 0;
-    uint8_t is_deleted = 0;
-    TRY(read_u8(&r, &format));
-    ENSURE(format == FORMAT, MALFORMED);
-    TRY(read_u8(&r, &is_deleted));
-    out->is_deleted = is_deleted != 0;
-    TRY(read_u64(&r, &out->issued_unix_ms));
-    TRY(read_u64(&r, &out->set_unix_ms));
-    TRY(read_span(&r, WALLET_BYTES, &out->set_by));
-    TRY(read_span(&r, WALLET_BYTES, &out->owner));
-    return read_span(&r, r.len, &out->value);
-}
-
-static bool decode(struct span plain, struct stored *out, struct status *why) {
-    if (parse(plain, out).err != E_OK) {
+static bool decode(struct span plain, struct secret_record *out, struct status *why) {
+    if (secret_record_read(plain, out).err != E_OK) {
         status_set(why, STATUS_DATA_LOSS,
                    "name: the secret's record is damaged, or was written by a later release");
         return false;
@@ -56,10 +28,10 @@ static bool decode(struct span plain, struct stored *out, struct status *why) {
 
 static RC encode(const struct secrets_change *change, struct dispatch_call *call,
                  struct span *out) {
-    const size_t bytes = HEADER_BYTES + change->value.len;
+    const size_t bytes = SECRET_RECORD_HEADER_BYTES + change->value.len;
     struct writer w = { arena_take(call->arena, bytes), 0, bytes };
     ENSURE(w.ptr != NULL, NOMEM);
-    TRY(write_u8(&w, FORMAT));
+    TRY(write_u8(&w, SECRET_RECORD_FORMAT));
     TRY(write_u8(&w, change->is_delete ? 1 : 0));
     TRY(write_u64(&w, change->issued_unix_ms));
     TRY(write_u64(&w, call->now_unix_ms));
@@ -71,7 +43,8 @@ static RC encode(const struct secrets_change *change, struct dispatch_call *call
 }
 
 static enum dispatch_outcome describe(struct dispatch_call *call, struct span name,
-                                      const struct stored *stored, Novakms__V1__SecretInfo **out) {
+                                      const struct secret_record *stored,
+                                      Novakms__V1__SecretInfo **out) {
     Novakms__V1__SecretInfo *info = arena_take(call->arena, sizeof(*info) + name.len + 1);
     if (info == NULL) {
         return dispatch_fail_internal(call, ERR(NOMEM));
@@ -91,7 +64,7 @@ static enum dispatch_outcome describe(struct dispatch_call *call, struct span na
 /* ---- Writing ---- */
 
 /* Returns true if the record already has the effect of a change that is not newer. */
-static bool is_done(const struct secrets_change *change, const struct stored *stored) {
+static bool is_done(const struct secrets_change *change, const struct secret_record *stored) {
     if (change->is_delete || stored->is_deleted) {
         return change->is_delete && stored->is_deleted;
     }
@@ -103,7 +76,7 @@ static bool is_done(const struct secrets_change *change, const struct stored *st
 static enum dispatch_record_action decide(const void *ctx, struct dispatch_call *call,
                                           const struct dispatch_value *latest, struct span *next) {
     const struct secrets_change *change = ctx;
-    struct stored stored = { 0 };
+    struct secret_record stored = { 0 };
     if (latest->is_found && !decode(latest->plain, &stored, &call->why)) {
         return DISPATCH_RECORD_REFUSE;
     }
@@ -145,11 +118,11 @@ enum dispatch_outcome secrets_change(struct dispatch_worker *worker, struct disp
                                                   .decide = decide,
                                                   .ctx = change };
     struct dispatch_record_changed changed = { 0 };
-    struct stored stored = { 0 };
-    if (HEADER_BYTES + change->value.len > worker->shared->value_bytes_max) {
+    struct secret_record stored = { 0 };
+    if (SECRET_RECORD_HEADER_BYTES + change->value.len > worker->shared->value_bytes_max) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "value: with a header of %d bytes, it exceeds this node's MAX_VALUE_SIZE",
-                   HEADER_BYTES);
+                   SECRET_RECORD_HEADER_BYTES);
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(dispatch_record_change(worker, call, &write, &changed));
@@ -168,7 +141,7 @@ enum dispatch_outcome secrets_get(struct dispatch_worker *worker, struct dispatc
                                   Novakms__V1__GetSecretResponse *out) {
     const struct dispatch_record_id id = { DISPATCH_RECORD_SECRET, span_str(in->name) };
     struct dispatch_value value = { 0 };
-    struct stored stored = { .is_deleted = true };
+    struct secret_record stored = { .is_deleted = true };
     if (!dispatch_check_name("name", id.name, &call->why)) {
         return DISPATCH_FAILED;
     }
@@ -197,7 +170,7 @@ enum dispatch_outcome secrets_list(struct dispatch_worker *worker, struct dispat
         return dispatch_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < page.count; i++) {
-        struct stored stored = { 0 };
+        struct secret_record stored = { 0 };
         if (!decode(page.records[i].plain, &stored, &call->why)) {
             return DISPATCH_FAILED;
         }

@@ -47,6 +47,11 @@ enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client)
 enum ctl_exit ctl_owner_statement(const struct ctl_options *o, struct novakms *client,
                                   const struct named_key_id *wanted, struct novakms_statement *out);
 
+/* Detects whether a ciphertext or an age file is raw, in hex or in base64. */
+enum ctl_format ctl_ciphertext_format(struct span input);
+/* Decodes a MAC from hex or base64 into the empty *out. Returns false unless it has a MAC's length, or a bare one's. */
+bool ctl_decode_mac(const char *operand, struct writer *out);
+
 enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client);

@@ -35,7 +35,7 @@ static void inputs_close(struct inputs *in) {
 
 /* The first bytes are unambiguous. A ciphertext starts with the byte 1 ("01" in hex, "AQ" in base64), and
  * an age file with "age-" ("61", "YW") or with the hyphens of its armor ("2d", "LS"). */
-static enum ctl_format detect_format(struct span input) {
+enum ctl_format ctl_ciphertext_format(struct span input) {
     const struct span text = text_trim(input);
     if (text.len == 0 || iscntrl(text.ptr[0]) || span_has_prefix(text, SPAN_LIT("age-")) ||
         span_has_prefix(text, SPAN_LIT("-----"))) {
@@ -59,7 +59,7 @@ static bool refuse_aws_blob(struct span bytes) {
 static bool decode_ciphertext(struct ctl_input *input, struct inputs *in) {
     const struct span file = { input->bytes, input->len };
     const struct span text = ctl_text_unwrap(file, "ciphertext");
-    in->format = ctl_format_or(in->format, detect_format(text));
+    in->format = ctl_format_or(in->format, ctl_ciphertext_format(text));
     if (in->format != CTL_FORMAT_BASE64) {
         const struct span used = in->format == CTL_FORMAT_RAW ? file : text;
         return ctl_read_text("the ciphertext", (struct novakms_span){ used.ptr, used.len },
@@ -281,7 +281,7 @@ enum ctl_exit ctl_mac(const struct ctl_options *o, struct novakms *client) {
 }
 
 /* The length tells the encoding: a bare MAC in hex is longer than a full one in base64. */
-static bool decode_mac(const char *operand, struct writer *out) {
+bool ctl_decode_mac(const char *operand, struct writer *out) {
     const struct span text = text_trim(span_str(operand));
     const char *why = "";
     const struct rc rc = text.len >= 2 * (size_t)NOVAKMS_BARE_MAC_BYTES
@@ -293,7 +293,7 @@ static bool decode_mac(const char *operand, struct writer *out) {
 enum ctl_exit ctl_verify_mac(const struct ctl_options *o, struct novakms *client) {
     uint8_t bytes[NOVAKMS_MAC_BYTES] = { 0 };
     struct writer mac = { bytes, 0, sizeof(bytes) };
-    if (!decode_mac(o->operands[1], &mac)) {
+    if (!ctl_decode_mac(o->operands[1], &mac)) {
         ctl_complain("the MAC must have 37 bytes, or 32 if it is bare, in hex or base64.");
         return CTL_USAGE;
     }

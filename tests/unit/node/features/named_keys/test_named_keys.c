@@ -2,8 +2,8 @@
 /* The parts of named keys that a client cannot drive: the stored record, the lease, the queues of slow
  * calls, and a change of the master secret. tests/integration/test_keys.py tests the methods. */
 #include "dispatch/records.h"
-#include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
+#include "formats/key_record.h"
 #include "kms_fixture.h"
 
 /* ---- The record ---- */

@@ -4,8 +4,8 @@
  * the same cluster after a recovery. */
 #include "crypto/age.h"
 #include "dispatch_fixture.h"
-#include "features/named_keys/key_record.h"
 #include "features/named_keys/named_keys.h"
+#include "formats/key_record.h"
 #include "state/history.h"
 #include "vectors.h"
 

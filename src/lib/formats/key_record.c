@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses and writes the record of a named key (key_record.h). */
-#include "features/named_keys/key_record.h"
+#include "formats/key_record.h"
 
 #define FORMAT 1
 

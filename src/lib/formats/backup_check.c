@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Verifies the chunks of a backup in file order, without restoring them (check.h). */
-#include "features/backup/check.h"
+/* Verifies the chunks of a backup in file order, without restoring them (backup_check.h). */
+#include "formats/backup_check.h"
 
 static RC check_link(const struct backup_position *position, const struct backup_head *head) {
     ENSURE(!position->head.is_end, MALFORMED);
