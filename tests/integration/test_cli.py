@@ -21,7 +21,7 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
             "request", "custodian",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "mac", "verify-mac",
-            "secret", "rotate", "anchor",
+            "secret", "rotate", "anchor", "exit",
             "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster", "app"]
 GROUPS = {"cluster": ["init"],
           "custodian": ["sync"],

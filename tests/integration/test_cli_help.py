@@ -93,6 +93,10 @@ OPTIONS = {
     "recovery check": f"{CALLER} recipient",
     "recovery give": f"{CLUSTER} attestation-root chain-rpc confirm-generation identity measurement "
                      "recipient skip-attestation switch-branch text without-text yes",
+    "exit kit": "allow-missing app app-id backup-file backup-hash out recipient",
+    "exit open": "app app-id associated-data associated-data-file aws bare context encryption-context "
+                 "file form format generation identity input-format kdf key-format length network out "
+                 "password-file script-root signer taproot type user users version",
     "recovery resume": f"{CALLER} {SIGNING} yes",
 }
 

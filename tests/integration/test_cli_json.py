@@ -9,6 +9,7 @@ import pytest
 
 import harness
 from harness import Node, program
+from kits import RECIPIENT
 from test_cli import DONE, UNAVAILABLE, USAGE, run
 from test_custodians import ALICE, BOB, recipient
 
@@ -38,9 +39,13 @@ ARGUMENTS = {
     "mac": "hooks --file batch.json", "verify-mac": "hooks {mac} --file batch.json",
     "doctor": "", "upgrade": "1", "recover": "",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
+    "exit kit": "vectors/c50593f9/shares/1 vectors/c50593f9/shares/key-1.txt vectors/c50593f9/shares/2 "
+                f"vectors/c50593f9/shares/key-2.txt --app-id 7 --recipient {RECIPIENT} --out kit",
+    "exit open": "vectors/kit-1/app.kit --identity vectors/kit-1/key.txt "
+                 "--app vectors/d4b7c48f/novakms.app",
 }
-OFFLINE = {"request show", "request sign", "verify-statement", "anchor"}
-# app init is offline too, but fails when it is repeated.
+OFFLINE = {"exit open", "request show", "request sign", "verify-statement", "anchor"}
+# app init and exit kit are offline too, but fail when they are repeated.
 OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire",
             "app key sync", "app check"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
@@ -64,6 +69,7 @@ def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:
 def test_every_command(make_node: Any, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "age.key").symlink_to(ALICE)
+    (tmp_path / "vectors").symlink_to(harness.ROOT / "tests/vectors")
     (tmp_path / "custodians").write_text(f"needed 2\n{recipient(ALICE)} Alice\n{recipient(BOB)} Bob\n")
     (tmp_path / "batch.json").write_text('[{"path": "db"}]')
     node = make_node(RECOVERY_CUSTODIANS=tmp_path / "custodians")

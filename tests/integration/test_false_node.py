@@ -19,6 +19,7 @@ rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
 TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
                                   capture_output=True).stdout)["commands"]
 OFFLINE = {"request show", "request sign", "cluster init", "identity", "verify-statement", "anchor"}
+OFFLINE |= {"exit kit", "exit open"}
 OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire",
             "app key sync"}
 OFFLINE |= {"app create", "app allow", "app grants", "app revoke", "app delay", "app transfer",

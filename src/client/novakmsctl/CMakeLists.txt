@@ -4,7 +4,7 @@ nova_embed(ctl_app_registry_code novakmsctl/trust/recognize.h ${CMAKE_SOURCE_DIR
 nova_module(ctl
   SOURCES ${sources} ctl_app_registry_code.c
   MODULES aws_kms options libnovakms attestation custody rotation formats registry ethereum wire crypto base
-  LIBRARIES gen_protobuf_c Jansson::Jansson Nettle::Nettle Uv::Uv)
+  LIBRARIES gen_protobuf_c Jansson::Jansson Nettle::Nettle Sodium::Sodium Uv::Uv)
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)
 target_link_libraries(novakmsctl PRIVATE ctl nova_warnings)

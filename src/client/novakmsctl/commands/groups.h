@@ -22,3 +22,4 @@ extern const struct ctl_group ctl_anchor_group;
 extern const struct ctl_group ctl_approve_group;
 extern const struct ctl_group ctl_custodian_group;
 extern const struct ctl_group ctl_recovery_group;
+extern const struct ctl_group ctl_exit_group;

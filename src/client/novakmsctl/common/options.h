@@ -15,6 +15,7 @@
 #include "novakmsctl/commands/cluster/options.h"
 #include "novakmsctl/commands/custodian/options.h"
 #include "novakmsctl/commands/doctor/options.h"
+#include "novakmsctl/commands/exit/options.h"
 #include "novakmsctl/commands/identity/options.h"
 #include "novakmsctl/commands/keys/options.h"
 #include "novakmsctl/commands/kv/options.h"
@@ -124,6 +125,7 @@ struct ctl_options {
     struct ctl_contract_options contracts;
     struct ctl_custodian_options custodian;
     struct ctl_doctor_options doctor;
+    struct ctl_exit_options exit;
     struct ctl_identity_options identity;
     struct ctl_keys_options keys;
     struct ctl_kv_options kv;

@@ -27,6 +27,7 @@ enum kind {
     ORDINARY,
     UNREADABLE,
     BACKUP,
+    KIT,
     SHARE,
     SHARE_TEXT,
     IDENTITY,
@@ -42,6 +43,7 @@ static const struct {
 } kinds[] = {
     [UNREADABLE] = { "cannot be read to check what it is", true },
     [BACKUP] = { "is a backup", true },
+    [KIT] = { "is a kit", true },
     [SHARE] = { "is a share", true },
     [SHARE_TEXT] = { "is the text of a share", true },
     [IDENTITY] = { "is an identity", true },
@@ -104,6 +106,9 @@ static enum kind kind_of(const char *path, struct span content) {
     struct status why;
     if (span_has_prefix(text, SPAN_LIT("NovaKMS backup"))) {
         return BACKUP;
+    }
+    if (span_has_prefix(text, SPAN_LIT("NovaKMS kit\0"))) {
+        return KIT;
     }
     if (span_has_prefix(text, SPAN_LIT("age-encryption.org/")) ||
         span_has_prefix(text, SPAN_LIT("-----BEGIN AGE "))) {
