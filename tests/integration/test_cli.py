@@ -25,6 +25,7 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
             "approve", "audit", "usage", "doctor", "upgrade", "recover", "cluster", "app"]
 GROUPS = {"cluster": ["init"],
           "custodian": ["sync"],
+          "exit": ["kit", "open"],
           "app": ["init", "pin", "show", "check", "create", "allow", "grants", "revoke", "delay",
                   "transfer", "serve", "suspend", "key"],
           "app key": ["add", "rotate", "activate", "retire", "sync"],
