@@ -11,16 +11,31 @@ from typing import Any
 from approvals import Custodians, call
 from cluster import Cluster
 from devnet_attacker import Entry
+from devnet_people import UNAVAILABLE
 from scenario import Done, Member, await_serving, await_state, ctl
 from test_approval import World
 from users import User
+
+
+class PatientUser(User):
+    """Retries transient errors: the tools confirm an entry later than the devnet's nodes do."""
+
+    def run(self, *words: object, code: int | None = 0) -> Done:
+        def attempt() -> Done | None:
+            done = User.run(self, *words, code=None)
+            print(done.stderr, end="")
+            return None if done.returncode == UNAVAILABLE else done
+
+        done = await_state(f"{words} has a result", attempt, every_s=1)
+        assert code in (None, done.returncode), done.stdout + done.stderr
+        return done
 
 
 class Site:
     def __init__(self, world: World, directory: pathlib.Path) -> None:
         self.world, self.cluster, self.net = world, world.cluster, world.cluster.net
         self.directory = directory
-        self.users = [User(world, directory / f"home-{number}", number) for number in (1, 2)]
+        self.users = [PatientUser(world, directory / f"home-{number}", number) for number in (1, 2)]
         self.keys: dict[int, tuple[bytes, bytes]] = {}  # By generation: a derived key and a ciphertext.
 
     def state(self, node: int) -> Any:
