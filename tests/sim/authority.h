@@ -331,6 +331,8 @@ void authority_resume(struct authority_node *n);
 
 /* ---- authority_people.c: operators and custodians. Each move acts through the given node. ---- */
 
+/* Returns the code of a build that pins the latest generation, and has reviewed the wrong entries. */
+uint8_t authority_build_latest(struct authority_world *w);
 void authority_join(struct authority_node *n);
 void authority_rotate_master(struct authority_node *n);
 void authority_skip_foreign(struct authority_node *n);

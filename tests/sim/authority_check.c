@@ -70,6 +70,20 @@ void authority_check_flow(struct authority_node *n, const struct authority_node 
     }
 }
 
+static void check_strict(const struct authority_node *n) {
+    const struct authority_secret *newest = authority_newest(n);
+    struct adoption_standing standing;
+    if (newest->is_foreign && !n->was_lied_to) {
+        authority_fail(n, "has read only the true chain, but uses the attacker's generation");
+    }
+    if (authority_is_leaked(n->world, newest)) {
+        authority_standing(n, n->root, &standing);
+        if (standing.is_current) {
+            authority_fail(n, "takes a generation that the attacker knows for the current one");
+        }
+    }
+}
+
 static void check_node(struct authority_node *n) {
     const struct authority_world *w = n->world;
     const bool has_secret_pin = n->build.pin != NULL && !authority_is_leaked(w, n->build.pin);
@@ -81,10 +95,8 @@ static void check_node(struct authority_node *n) {
         authority_note(n, n->was_serving ? TALLY_AUTHORITY_LIMIT_MEMBER : TALLY_AUTHORITY_DECEIVED,
                        0);
     }
-    if (n->build.is_strict && !n->was_lied_to && n->root == w->cluster &&
-        authority_newest(n)->is_foreign) {
-        authority_fail(n,
-                       "is strict and has read the true chain, but uses the attacker's generation");
+    if (n->build.is_strict && n->root == w->cluster) {
+        check_strict(n);
     }
     const struct authority_secret *latest = n->root->root->latest;
     if (n->was_deceived && !authority_is_leaked(w, latest) && authority_uses(n, latest)) {

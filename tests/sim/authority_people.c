@@ -18,8 +18,7 @@ static uint32_t last_wrong_entry(struct authority_world *w) {
     return (uint32_t)w->chain.count;
 }
 
-/* Returns the code of a build that pins the latest generation. */
-static uint8_t build_latest(struct authority_world *w) {
+uint8_t authority_build_latest(struct authority_world *w) {
     uint8_t code = AUTHORITY_CODE_GENUINE;
     if (w->cluster == NULL) {
         return code;
@@ -41,7 +40,7 @@ void authority_join(struct authority_node *n) {
     struct authority_world *w = n->world;
     const bool pins_latest = w->cluster != NULL && rng_once_in(&w->rng, 3);
     const struct authority_node *joiner =
-        authority_start(w, pins_latest ? build_latest(w) : n->code);
+        authority_start(w, pins_latest ? authority_build_latest(w) : n->code);
     if (joiner != NULL) {
         authority_note(joiner, TALLY_AUTHORITY_JOINED, 0);
     }
@@ -232,7 +231,7 @@ static struct authority_node *stop_strays(struct authority_world *w) {
         n->is_alone = false;
         authority_unblock(n);
     }
-    return best != NULL ? best : authority_start(w, build_latest(w));
+    return best != NULL ? best : authority_start(w, authority_build_latest(w));
 }
 
 static void restore_or_resume(struct authority_node *n) {
@@ -342,7 +341,7 @@ void authority_heal(struct authority_world *w) {
         if (pinned == NULL && (!repair(n) || w->cluster == NULL)) {
             continue;
         }
-        pinned = pinned != NULL ? pinned : authority_start(w, build_latest(w));
+        pinned = pinned != NULL ? pinned : authority_start(w, authority_build_latest(w));
         ASSERT(pinned != NULL);
         for (uint32_t i = 0; i < AUTHORITY_THRESHOLD && !pinned->was_serving && round % 4 == 0;
              i++) {

@@ -73,6 +73,30 @@ static void delay_joiner(struct authority_world *w) {
     }
 }
 
+/* Custodians have voided a wrong entry, and approved a new build. The old nodes are unlisted, but still run. Returns the new
+ * node, or the first if there is no space. */
+static struct authority_node *pass_wrong_entry(struct authority_world *w) {
+    while (w->chain.count == 0) {
+        authority_append_own(w->nodes);
+    }
+    authority_round(w);
+    struct authority_node *n = authority_start(w, authority_build_latest(w));
+    if (n == NULL) {
+        return w->nodes;
+    }
+    for (uint32_t i = 0; i < n->idx; i++) {
+        authority_declare_final(&w->nodes[i]);
+    }
+    for (uint32_t i = 0; i < AUTHORITY_THRESHOLD; i++) {
+        (void)authority_decide(w->nodes, i, n->code, true);
+    }
+    await_ready(n);
+    for (uint32_t i = 0; i < n->idx; i++) {
+        w->nodes[i].is_listed = false;
+    }
+    return n;
+}
+
 /* Both sides of a partition have been shown a registry without the other. */
 static void split_voters(struct authority_world *w) {
     for (uint32_t i = 0; i < w->node_count; i += 2) {
@@ -114,11 +138,13 @@ void authority_start_deep(struct authority_world *w) {
     if (w->node_count > 1 && rng_once_in(&w->rng, 4)) {
         w->nodes[1].blocked_read = AUTHORITY_READ_GENERATIONS; /* It will miss a rotation. */
     }
+    struct authority_node *rotating =
+        w->is_strict && rng_once_in(&w->rng, 3) ? pass_wrong_entry(w) : w->nodes;
     if (!rng_once_in(&w->rng, 4)) {
-        retire(w->nodes);
+        retire(rotating);
     }
     if (w->has_all_moves && rng_once_in(&w->rng, 2)) {
-        retire(w->nodes);
+        retire(rotating);
     }
     if (authority_is_leaked(w, w->cluster) && !rng_once_in(&w->rng, 3)) {
         deceive_joiner(w);
