@@ -13,7 +13,6 @@ import pytest
 
 from harness import ROOT
 from scenario import await_status, members, plain_devnet, run, status
-from test_devnet_fork import SETTINGS
 from devnet_custody import COUNT, GIVERS
 from devnet_example import create_app, declare_keys
 from devnet_folder import configuration, rule
@@ -23,6 +22,8 @@ OLD_NODE = os.environ.get("NOVA_OLD_NODE")
 RELEASE = "d4b7c48f"
 GENERATIONS = 0, 1, 2, 4
 CUSTODIANS = range(1, COUNT + 1)
+SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
+            "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
 
 
 def running(people: People) -> list[Any]:
