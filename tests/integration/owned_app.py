@@ -46,7 +46,8 @@ class OwnedApp:
 
     def owner(self, command: str, code: int | None = 0, before: str = "") -> Done:
         """Runs novakmsctl in the owner's shell, after the shell code `before`."""
-        done = self.people.type("developer", enter_developer(self.net), f"{before}\nnovakmsctl {command}")
+        line = f"{before}\nnovakmsctl {command}"
+        done = self.people.type("developer", enter_developer(self.net), line)
         assert code in (None, done.returncode), f"{command}: {done.stdout}{done.stderr}"
         return done
 
@@ -55,10 +56,11 @@ class OwnedApp:
         (self.home / "app.py").write_text(PROGRAM)
         self.people.develop("devnet enclave build novakms-agent --app novakms.app -- "
                             "/usr/bin/python3 app.py >pcrs.json")
-        devnet_example.allow(self.people, self.home / "pcrs.json")
+        image = self.home / "pcrs.json"
+        devnet_example.allow(self.people, image)
         with self.output.open("w") as output, self.log.open("w") as log:
             process = self.stack.enter_context(subprocess.Popen(
-                [ROOT / "tools/devnet", "--dir", self.net.dir, "enclave", "run", self.home / "pcrs.json"],
+                [ROOT / "tools/devnet", "--dir", self.net.dir, "enclave", "run", image],
                 text=True, stdin=subprocess.PIPE, stdout=output, stderr=log, env=os.environ))
         self.stack.callback(process.terminate)
         return process

@@ -79,7 +79,7 @@ RULES = {
     "OwnerService/DescribeKey": Rule(APP_OWNER, "keys", "ShowKey", ":name=k",
                                      {"request": {"name": "k"}}),
     "OwnerService/GetPublicKey": Rule(APP_OWNER, "keys", "GetPublicKey", ":name=coming:version=2",
-                                      {"name": "coming#ada", "version": 2, "type": "KEY_TYPE_SECP256K1"}),
+                                      {"name": "coming#a", "version": 2, "type": "KEY_TYPE_SECP256K1"}),
     "OwnerService/ListKeys": Rule(APP_OWNER, "keys", "ListKeys", "", {"request": {}}),
     "OwnerService/DisableKey": Rule(APP_OWNER, "keys", "DisableKey", ":name=k:through-version=1",
                                     {"request": {"name": "k", "version": 1}}),

@@ -53,7 +53,8 @@ def folder(app: OwnedApp, path: pathlib.Path, *files: str) -> str:
 
 
 def signer(app: OwnedApp) -> str:
-    return " --signer 0=" + str(re.findall(r"(?m)^signer=(\w+)", (app.home / "novakms.app").read_text())[0])
+    address, = re.findall(r"(?m)^signer=(\w+)", (app.home / "novakms.app").read_text())
+    return f" --signer 0={address}"
 
 
 # --- public keys
@@ -69,8 +70,8 @@ def test_the_owner_gets_each_address_before_the_application_runs(app: OwnedApp) 
     addresses = {words: app.owner(f"public-key {words} --format address" + KEY).stdout.strip()
                  for words in calls}
     assert len(set(addresses.values())) == len(calls)
-    app.owner(f"public-key wallet --json {KEY} >statement.json")
-    verified = app.owner("verify-statement statement.json --app novakms.app --name wallet --format address")
+    app.owner(f"public-key wallet --json {KEY} >wallet.json")
+    verified = app.owner("verify-statement wallet.json --app novakms.app --name wallet --format address")
     assert verified.stdout.strip() == addresses["wallet"]
     assert json.loads(app.owner("key list --json" + KEY).stdout)["keys"] == []
     assert {words: app.ask(call + ".address") for words, call in calls.items()} == addresses
@@ -81,7 +82,7 @@ def test_only_the_owner_and_a_delegate_for_keys_get_a_private_address(app: Owned
     address = app.owner(read + KEY).stdout
     assert "owner can read" in app.owner(read, code=NOT_FOUND).stderr
     wallet = app.owner("identity new deploy.key").stdout.split()[0]
-    app.owner(read + " --identity deploy.key", code=PERMISSION)
+    app.owner(read + " --identity deploy.key", code=NOT_FOUND)
     for scope, code, shown in ("secrets", PERMISSION, ""), ("keys", 0, address):
         app.owner(f"permit {wallet} --app novakms.app --scope {scope} --out {scope}" + KEY)
         assert app.owner(f"{read} --identity deploy.key --permission {scope}", code).stdout == shown
@@ -90,7 +91,7 @@ def test_only_the_owner_and_a_delegate_for_keys_get_a_private_address(app: Owned
     assert app.owner(read + " --submit address.request").stdout == address
 
 
-def test_no_address_is_shown_that_the_application_cannot_use(app: OwnedApp, tmp_path: pathlib.Path) -> None:
+def test_no_address_is_shown_that_the_app_cannot_use(app: OwnedApp, tmp_path: pathlib.Path) -> None:
     there = folder(app, tmp_path, "novakms.app")
     app.owner("key create taken --type ed25519 --app novakms.app" + KEY)
     app.owner("app key add taken --type secp256k1", before=there)
@@ -118,7 +119,7 @@ def test_the_file_suffices_to_disable_a_key(app: OwnedApp) -> None:
 @pytest.mark.parametrize("write", ["secret set TOKEN staging", "secret delete TOKEN",
                                    "key create more --type p256", "key disable wallet --version 1",
                                    "key enable users --version 1"])
-def test_no_write_goes_to_a_guessed_application(app: OwnedApp, tmp_path: pathlib.Path, write: str) -> None:
+def test_no_write_goes_to_a_guessed_app(app: OwnedApp, tmp_path: pathlib.Path, write: str) -> None:
     top, below = folder(app, tmp_path, "novakms.app"), folder(app, tmp_path / "staging")
     staging = (app.home / "novakms.app").read_text().replace("\napp_id=2", "\napp_id=3")
     assert "--app ../novakms.app" in app.owner(write + KEY, USAGE, below).stderr
@@ -167,8 +168,8 @@ def test_only_the_owner_restores_a_part_of_the_data(app: OwnedApp) -> None:
 
 @pytest.fixture(scope="module")
 def false_node(app: OwnedApp, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    """A development node that the operator has registered. It accepts the owner's key as the owner and as
-    the application, and has the application's key names. It does not say that it is on AppRegistry."""
+    """A development node that the operator has registered. It accepts the owner's key as the owner and
+    as the application, and has the same key names. It does not say that it is on AppRegistry."""
     node = Node(tmp_path_factory.mktemp("false"), start=False,
                 env={"KMS_REGISTRY_ADDRESS": app.net.state["kms_registry"]})
     listed = json.loads(node.registry_path.read_text())
@@ -179,8 +180,8 @@ def false_node(app: OwnedApp, tmp_path_factory: pytest.TempPathFactory) -> Itera
     shutil.copy(app.home / "owner.key", node.dir / "app.key")
     node.start()
     try:
-        app.net.platform("registerNode(bytes32,address,string,bytes)", app.people.measurement(), node.wallet,
-                         "https://%s:%d" % node.rpc, "0x" + 40 * "00")
+        app.net.platform("registerNode(bytes32,address,string,bytes)", app.people.measurement(),
+                         node.wallet, "https://%s:%d" % node.rpc, "0x" + 40 * "00")
         await_state("an unpinned command believes it", lambda: app.owner(
             "status --server %s:%d" % node.rpc, code=None).returncode == 0, *members(app.net))
         yield node
@@ -202,7 +203,8 @@ def laptop(app: OwnedApp, false_node: Node, tmp_path_factory: pytest.TempPathFac
         ctl(*line.split(), at=false_node, cwd=path)
     text = (app.home / "novakms.app").read_text()
     (path / "format-2").write_text(text)
-    (path / "format-1").write_text(re.sub(r"(?m)^(nodes|hosts)=.*\n", "", text).replace("format=2", "format=1"))
+    text = re.sub(r"(?m)^(nodes|hosts)=.*\n", "", text)
+    (path / "format-1").write_text(text.replace("format=2", "format=1"))
     (path / "disguised").write_text(re.sub(r"kms_registry=\w+", "kms_registry=" + DEVELOPER,
                                            (app.home / "kms.cluster").read_text()))
     return folder(app, path) + "; export NOVAKMS_SERVER=%s:%d" % false_node.rpc
@@ -234,7 +236,8 @@ def test_no_command_for_an_app_believes_a_false_node(app: OwnedApp, laptop: str,
 @pytest.mark.parametrize("command", ["public-key wallet", "key list"])
 def test_no_option_hides_the_registry(app: OwnedApp, laptop: str, command: str) -> None:
     command += " --app-id 2" + KEY
-    for cluster in "--cluster disguised", f"--registry {app.net.state['nova_app_registry']} --kms-app-id 1":
+    registry = app.net.state["nova_app_registry"]
+    for cluster in "--cluster disguised", f"--registry {registry} --kms-app-id 1":
         done = app.owner(f"{command} {cluster}", USAGE, laptop + "; unset NOVAKMS_CLUSTER")
         assert "on AppRegistry" in done.stderr
     assert "another master secret" in app.owner(command + " --app format-1", PERMISSION, laptop).stderr
@@ -242,13 +245,16 @@ def test_no_option_hides_the_registry(app: OwnedApp, laptop: str, command: str) 
 
 @pytest.mark.parametrize("name", FOR_THE_FILE)
 def test_a_false_node_neither_sets_nor_confirms_a_pin(app: OwnedApp, laptop: str, name: str) -> None:
-    trust = "" if name == "app check" else f' --measurement "$MEASUREMENT" --origin {app.home}/kms.origin'
+    origin = f' --measurement "$MEASUREMENT" --origin {app.home}/kms.origin'
+    trust = "" if name == "app check" else origin
     app.owner(f"{name} {FOR_THE_FILE[name] or '--app format-2'}{trust}", PERMISSION, laptop)
 
 
 def test_the_applications_own_audit_log_needs_the_pin_too(app: OwnedApp, laptop: str) -> None:
     app.owner("audit --as app" + KEY, USAGE, laptop)
     app.owner("audit --as app --app format-2" + KEY, PERMISSION, laptop)
+    beside = app.owner("audit" + KEY, PERMISSION, f"{laptop}; cd {app.home}")
+    assert "another master secret" in beside.stderr
 
 
 def test_a_pinned_command_passes_over_the_false_node(app: OwnedApp, laptop: str) -> None:

@@ -2,6 +2,7 @@
 /* The commands for the audit log: their options, help and examples. */
 #include "novakmsctl/commands/audit/audit.h"
 #include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/shared_options.h"
 
@@ -24,7 +25,18 @@ static const struct cli_option options[] = {
 };
 
 static enum ctl_exit run_audit(const struct ctl_options *o) {
-    return o->file != NULL ? ctl_audit_file(o) : ctl_run_for_app_or_cluster(o);
+    AUTO(app_file_close) struct app_file file = { 0 };
+    if (o->file != NULL) {
+        return ctl_audit_file(o);
+    }
+    /* An owner who forgets --app asks for the cluster's log, which a false node would gladly supply. */
+    if (o->app_id == 0 && o->app.path == NULL && o->cluster.file != NULL &&
+        ctl_nearby_read(&file) != NULL && ctl_pin_is_required(&file) &&
+        file.chain_id == o->cluster.file->chain_id &&
+        wallet_equal(&file.app_registry, &o->cluster.file->app_registry)) {
+        ctl_pin_set(&file);
+    }
+    return ctl_run_for_app_or_cluster(o);
 }
 
 static const struct ctl_option_use audit_options[] = {

@@ -194,6 +194,11 @@ enum ctl_exit ctl_owner_statement(const struct ctl_options *o, struct novakms *c
                      "application has published. Ask the operator to upgrade.");
         return CTL_NOT_FOUND;
     }
+    if (got == NULL && result->code == NOVAKMS_PERMISSION_DENIED && !ctl_has_signing_option(o)) {
+        ctl_complain("the app has no public key of that name for anybody but its owner: %s.",
+                     result->text);
+        return CTL_NOT_FOUND; /* As without an identity. */
+    }
     if (got == NULL) {
         return ctl_report(result);
     }
