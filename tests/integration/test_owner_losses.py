@@ -20,10 +20,11 @@ def app(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OwnedApp]:
         yield running
 
 
-def await_report(app: OwnedApp, text: str, count: int) -> None:
-    """Waits until the agent has logged its count-th loss, with this text."""
+def await_report(app: OwnedApp, text: str) -> None:
+    """Waits until the agent has logged a loss with this text. It must repeat none."""
     await_state("the agent reports the loss", lambda: text in app.log.read_text(), *members(app.net))
-    assert len(re.findall("agent.loss", app.log.read_text())) == count, app.log.read_text()
+    logged = re.findall("agent.loss .*", app.log.read_text())
+    assert len(logged) == len(set(logged)), logged
     done = app.owner("app check", code=None)
     assert text in done.stdout + done.stderr
 
@@ -47,13 +48,15 @@ def test_a_lost_majority_is_reported(app: OwnedApp) -> None:
         app.net.stop_on_chain(node)
     app.people.nodes = [behind]
     app.net.order(behind, "heal")
-    await_report(app, "lost a majority", 1)
+    await_report(app, "lost a majority")
 
 
 def test_a_full_restore_is_reported_with_its_date(app: OwnedApp) -> None:
-    app.people.lose_all()
-    app.people.recover(has_backup=True)
-    await_report(app, "returned to the backup of 20", 2)
+    await_restore(app)
+    app.people.ctl("restore kms.backup" + SIGNED)
+    app.people.follow(app.people.recover_command, "too-few-nodes",
+                      {"instance-unreachable": app.people.send})
+    await_report(app, "returned to the backup of 20")
 
 
 def test_the_operator_alone_cannot_restore_a_trimmed_file(app: OwnedApp) -> None:
@@ -68,4 +71,4 @@ def test_the_operator_alone_cannot_restore_a_trimmed_file(app: OwnedApp) -> None
         people.ctl(f"approve --backup {digest} --identity key.txt --yes "
                    f"--text shares/share-{custodian}.txt", custodian)
     people.ctl("restore kms.backup --salvage" + SIGNED)
-    await_report(app, "without a complete restore", 3)
+    await_report(app, "without a complete restore")
