@@ -12,7 +12,8 @@
 # The node drops root itself. Outside an enclave: docker run --ulimit memlock=-1:-1.
 #
 # tools/release/image builds this file with buildah, and needs neither Docker nor a container registry.
-# tools/release/enclave builds the enclave image file for plain AWS Nitro, without the platform.
+# tools/release/enclave builds the enclave image file for plain AWS Nitro, without the platform. It passes a
+# cluster's configuration folder as build arguments, so that this file needs no change.
 
 # A tag can be moved. To pin the image, add its digest: debian:13-slim@sha256:...
 ARG BASE=debian:13-slim
@@ -108,7 +109,7 @@ RUN cmake -S . -B build -G Ninja -DNOVA_STATIC=ON -DNOVA_TESTS=OFF -DNOVA_KMS_PR
 FROM build AS build-enclave
 RUN tools/release/install --nitro build /nitro nova-kms nova-runtime
 
-# tools/release/enclave packs /rootfs. It applies the last stage's ENV lines too, so put your settings there. Only the
+# tools/release/enclave packs /rootfs. It adds the folder's settings, or the ENV lines of a fork's last stage. Only the
 # limit of connections depends on the runtime, so this stage overrides it: nova-runtime relays 2,048 for each port.
 FROM scratch AS enclave
 COPY --from=build-enclave /nitro/ /

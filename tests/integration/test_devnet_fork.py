@@ -139,7 +139,8 @@ def assert_changes_warn(people: People, urls: list[str]) -> None:
 
 
 def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) -> None:
-    with plain_devnet(tmp_path, *(word for setting in SETTINGS for word in ("--set", setting))) as net:
+    with plain_devnet(tmp_path, "--no-strict",
+                      *(word for setting in SETTINGS for word in ("--set", setting))) as net:
         people = People(net, pause_s=0.3)
         people.save_origin()
         declare_keys(people)

@@ -6,6 +6,7 @@ import http.server
 import json
 import os
 import pathlib
+import re
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -133,7 +134,10 @@ def test_the_registrys_address_is_enough_for_a_protected_build(user: User, genui
     assert shown["protections"] == {
         "approval": True, "NODE_REQUIRE_TEE_KEY": True, "NODE_HTTP_API": False,
         "NOVA_KMS_TAKEOVER": False, "NOVA_KMS_LEGACY": False}
-    assert "NOVA_KMS_CHAIN_SOURCES=" + user.sources.urls in (user.home / "Dockerfile").read_text()
+    folder = user.home / shown["config"]
+    assert f"\nCHAIN_SOURCES={user.sources.urls}\n" in (folder / "settings.env").read_text()
+    assert (folder / "custodians.txt").read_text().endswith("\napproval on\nstrict on\n")
+    assert (user.home / "Dockerfile").read_text() == (ROOT / "Dockerfile").read_text()
     written = user.files()
     user.init(0, "--registry", genuine)
     user.init(0, "--kms-registry", created(genuine, 1))
@@ -143,8 +147,41 @@ def test_the_registrys_address_is_enough_for_a_protected_build(user: User, genui
     assert user.doctor() == ("genuine", False)
     said = user.bind(2)
     assert "needs --origin FILE" in said and "doctor --new-cluster" in said
-    (user.home / CUSTODIANS).write_text("approval off\n")
+    (folder / "custodians.txt").write_text("approval off\n")
     assert "refuses to start" in user.init(1, "--registry", genuine).stderr
+
+
+def test_only_the_sources_of_this_clusters_folder_change(user: User, genuine: str) -> None:
+    def change(code: int) -> str:
+        before = user.files()
+        said = user.run(code, "cluster", "init", "kms.cluster", "--timeout", "60s", "--chain-sources",
+                        urls + "/new").stderr
+        assert code == 0 or user.files() == before
+        return said
+    user.init(0, "--registry", genuine)
+    file, urls = user.home / "kms.config/settings.env", user.sources.urls
+    text = "\ufeff" + file.read_text().replace("\n", "\r\n").replace(
+        f"CHAIN_ID={CHAIN_ID}", f'export CHAIN_ID = "{CHAIN_ID}" # Ours.')
+    file.write_text(text)
+    before = user.files()
+    change(0)
+    assert user.files() == {**before, file: text.replace(urls, urls + "/new").encode()}
+    for old in f'"{CHAIN_ID}"', created(genuine, 1):
+        file.write_text(text.replace(old, "1"))
+        assert "another CHAIN_ID or" in change(1)
+    assert "kms.config has another" in user.run(1, "doctor", "--cluster", "kms.cluster").stderr
+    file.write_text(text)
+    file.symlink_to(file.rename(user.home / "elsewhere"))
+    assert "only regular files" in change(1)
+
+
+def test_a_fork_of_the_cluster_gets_no_folder(user: User, genuine: str) -> None:
+    file = user.home / "Dockerfile"
+    file.write_text(re.sub("(?<=ARG NOVA_KMS_REGISTRY=).*", created(genuine, 1), file.read_text()))
+    assert json.loads(user.init(0, "--registry", genuine, "--json").stdout)["config"] is None
+    assert "NOVA_KMS_CHAIN_SOURCES=" + user.sources.urls in file.read_text()
+    assert re.search(r"\nARG SNAPSHOT=\d{8}T", file.read_text())
+    assert not (user.home / "kms.config").exists()
 
 
 def test_modified_creation_code(user: User, chain: Chain) -> None:

@@ -17,12 +17,13 @@ import pytest
 
 from harness import BUILD, DEADLINE_S, ROOT, eventually, plain_environment
 import devnet_env
+import devnet_folder
 import devnet_hosts
 import devnet_main
 import devnet_safe
 from devnet_base import free_ports, is_running
 from devnet_chain import ADMIN, ADMIN_KEY, CONTRACTS, Chain, cast
-from devnet_custody import HOMES
+from devnet_custody import FIRST_LIST, HOMES
 from devnet_plain import PlainDevnet
 from devnet_ways import Node
 from lifecycle_net import SETTINGS, EagerChain
@@ -31,7 +32,8 @@ from test_procedures import commands_in
 
 PAGE = ROOT / "docs/operators/plain-nitro.md"
 CUSTODIANS = 1, 2, 3, 4, 5
-NOT_RUN = "git ", "editor ", "sudo tools/release/", "tools/host/self-test ", "tools/host/enclaves list "
+NOT_RUN = ("git ", "ninja ", "editor ", "sudo tools/release/", "tools/host/self-test ",
+           "tools/host/enclaves list ")
 CONFIRMED = "novakmsctl (approve|recovery give|restore)"
 BACKUP = "novakmsctl backup kms.backup --identity backup.key --permission permission"
 OTHER_WALLET = "0x" + "11" * 20
@@ -135,7 +137,8 @@ class Reader(PlainDevnet):
         assert self.take().startswith("tools/host/enclaves start ")
         nodes = self.add_nodes(count, version=version)
         self.save()
-        self.values.update(URLS=",".join(node["url"] for node in nodes), NEW_URL=nodes[0]["url"])
+        self.values.update(URLS=",".join(node["url"] for node in nodes), NEW_URL=nodes[0]["url"],
+                           RULE=devnet_folder.rule(self, version))
         return nodes
 
     def restart(self, node: Node, version: int) -> None:
@@ -147,6 +150,9 @@ class Reader(PlainDevnet):
     @property
     def alive(self) -> list[Node]:
         return [node for node in self.nodes if is_running(self.find_process(node["name"]))]
+
+    def secret_hash(self) -> str:
+        return "0x" + self.chain.call(self.state["kms_registry"], "masterSecretHash()")[0][-64:]
 
     def statement_signer(self) -> str:
         found = re.findall(r"signer\W+(0x\w{40})", self.run("novakmsctl status"))
@@ -171,8 +177,9 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
 
 
 def test_the_page_has_few_commands() -> None:
-    assert [who for who, _ in commands("Deploy")] == ["operator"] * 12
+    assert [who for who, _ in commands("Deploy")] == ["operator"] * 10
     assert sum(len(CUSTODIANS) if who == "custodian" else 1 for who, _ in commands("Upgrade")) == 22
+    assert not re.search("git (commit|merge|pull|push)", PAGE.read_text())
     assert not re.search(r"[;&|`]|\$\(", "".join(line for _, line in commands_in(PAGE.read_text())))
 
 
@@ -201,16 +208,17 @@ def test_an_enclave_that_fails_a_check_is_in_no_transaction(reader: Reader,
 def test_deployment(reader: Reader) -> None:
     devnet_env.enter(reader, None)
     (reader.home / "contracts").symlink_to(CONTRACTS)
-    for name in "Dockerfile", "src/node/keys/custodians.txt", "src/node/config/chain-sources.pem":
-        (reader.home / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(ROOT / name, reader.home / name)
+    shutil.rmtree(reader.home / "kms.config")  # The nodes get the folder that cluster init writes.
+    reader.state["config_by_version"].clear()
     with reader.reading("Deploy"):
         reader.exports = reader.take() + "\n"
         assert reader.values["0xAPP_REGISTRY"] in reader.run(reader.take())
         reader.values["SOURCES"] = "%s --chain-ca %s" % (
             ",".join(source.url for source in reader.sources), reader.state["sources_ca"])
         reader.run("sh -c " + shlex.quote("rm kms.cluster; " + reader.take()))  # The devnet's copy.
-        assert re.search(r"\nARG SNAPSHOT=\d{8}T", (reader.home / "Dockerfile").read_text())
+        assert re.search(r"\nSNAPSHOT=\d{8}T", (reader.home / "kms.config/settings.env").read_text())
+        with open(reader.home / "kms.config/custodians.txt", "a") as listed:
+            listed.write((reader.dir / FIRST_LIST).read_text().replace("approval on", ""))
         reader.state["cluster_file"] = str(reader.home / "kms.cluster")
         nodes = reader.start_enclaves(3, version=1)
         line = reader.take()
@@ -241,6 +249,23 @@ def test_deployment(reader: Reader) -> None:
     reader.signer = reader.statement_signer()
 
 
+def test_a_fork_is_pinned_too(reader: Reader) -> None:
+    fork = reader.home / "fork"
+    listed, line = fork / "src/node/keys/custodians.txt", "-C fork novakmsctl upgrade 2 --pin"
+    listed.parent.mkdir(parents=True)
+    listed.write_text("strict on\r\nreviewed 7\r\n# Ours.\r\n")
+    shutil.copy(reader.home / "kms.cluster", fork)
+    file = fork / "Dockerfile"
+    shutil.copy(ROOT / "Dockerfile", file)
+    reader.run(line + " --cluster kms.cluster", status=1)
+    registry = reader.state["kms_registry"]
+    file.write_text(re.sub("(?<=ARG NOVA_KMS_REGISTRY=).*", registry, file.read_text()))
+    reader.run(line + " --cluster kms.cluster")
+    assert f"ARG NOVA_KMS_PINNED_GENERATION={reader.secret_hash()}\n" in file.read_text()
+    assert re.search(r"\nARG SNAPSHOT=\d{8}T", file.read_text())
+    assert listed.read_bytes() == b"strict on\r\n# Ours.\r\n"
+
+
 def test_upgrade(reader: Reader) -> None:
     old = reader.alive
     stop = reader.home / "tools/host/enclaves"
@@ -250,22 +275,20 @@ def test_upgrade(reader: Reader) -> None:
     reader.values.update({"VERSION": "2", "0xOLD": reader.way.measurement(1)})
     reader.values["0xNEW"] = reader.values["0xMEASUREMENT"] = reader.way.measurement(2)
     with reader.reading("Upgrade"), contextlib.ExitStack() as stack:
-        file = reader.home / "Dockerfile"
-        file.write_text(re.sub(r"ARG SNAPSHOT=\d{4}", "ARG SNAPSHOT=2020", file.read_text()))
-        reader.run("-C .. novakmsctl upgrade 2 --pin", status=1)
+        file, listed = (reader.home / "kms.config" / name for name in ("settings.env", "custodians.txt"))
+        file.write_text(re.sub(r"SNAPSHOT=\d{4}", "SNAPSHOT=2020", file.read_text()))
+        listed.write_text(listed.read_text() + "Reviewed 7")
         days = {time.strftime("%Y%m%d", time.gmtime())}
         reader.run(reader.take())
         days.add(time.strftime("%Y%m%d", time.gmtime()))
-        secret_hash, = reader.chain.call(reader.state["kms_registry"], "masterSecretHash()")
-        dockerfile = file.read_text()
-        assert f"ARG NOVA_KMS_PINNED_GENERATION=0x{secret_hash[-64:]}\n" in dockerfile
-        assert any(f"\nARG SNAPSHOT={day}T000000Z\n" in dockerfile for day in days)
+        assert any(f"\nSNAPSHOT={day}T000000Z\n" in file.read_text() for day in days)
         new = reader.start_enclaves(3, version=2)
+        assert reader.values["RULE"] == reader.secret_hash() + ",0"
         keyboard, terminal = open_terminal(stack)
         line = reader.take()
         with reader.follow(line, stdin=terminal) as guide:
             assert reader.cast(guide) == ["Enroll"] + ["Register"] * 3
-            assert read_until(guide, "novakmsctl approve").endswith('approve "$MEASUREMENT" --sync')
+            assert read_until(guide, "novakmsctl approve").endswith('--strict-rule "$STRICT" --sync')
             approve = reader.take("custodian")
             for number in CUSTODIANS:
                 read_until(stack.enter_context(reader.follow(approve, number)), "Waiting for")

@@ -23,8 +23,9 @@ import eif
 from image_store import ROOT, Failure
 
 KERNEL, CMDLINE, INIT, DRIVER = "bzImage", "cmdline", "init", "nsm.ko"
-WHERE = ("For --blobs, run `nix-build -A all` in github.com/aws/aws-nitro-enclaves-sdk-bootstrap, copy "
-         "result/x86_64, and add blobs/x86_64/cmdline of github.com/aws/aws-nitro-enclaves-cli.")
+AWS_TAG = "v6.6.79"
+WHERE = (f"For --blobs, run `nix-build -A all` at the tag {AWS_TAG} of "
+         "github.com/aws/aws-nitro-enclaves-sdk-bootstrap, and copy result/x86_64.")
 BLOB_BYTES_MAX = 256 * 1024 * 1024
 MOUNT_POINTS = "dev", "proc", "run", "sys", "tmp"  # Init exits if it cannot mount on one of them.
 DIRECTORY, PROGRAM, FILE = stat.S_IFDIR | 0o755, stat.S_IFREG | 0o755, stat.S_IFREG | 0o644
@@ -96,6 +97,10 @@ def read_blobs(folder: Path) -> Blobs:
     return blobs
 
 
+def hashes(blobs: Blobs) -> dict[str, str]:
+    return {name: hashlib.sha256(data).hexdigest() for name, data in blobs.items()}
+
+
 def cmdline(blobs: Blobs) -> str:
     return blobs[CMDLINE].strip().decode()
 
@@ -163,5 +168,4 @@ def pack(blobs: Blobs, root: Path, command: Sequence[str], env: Mapping[str, str
         raise Failure("AWS's builder wrote other contents than it was given")
     if [pcr.hex() for pcr in pcrs] != theirs:
         raise Failure("AWS's builder and eif.py compute different PCRs")
-    return Packed(eif.measurement(pcrs), theirs,
-                  {name: hashlib.sha256(data).hexdigest() for name, data in blobs.items()})
+    return Packed(eif.measurement(pcrs), theirs, hashes(blobs))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/release/enclave, which has the usage: builds a commit, packs it, and checks the result."""
+"""tools/release/enclave, which has the usage: builds a release with a configuration folder, or a fork's
+commit, packs it, and checks the result."""
 import argparse
-import datetime
 import hashlib
 import os
 import signal
@@ -14,24 +14,25 @@ from typing import NamedTuple
 
 from Cryptodome.Hash import keccak
 
+import configuration
 import eif_pack
 import enclave_record
 import image_store
+import remarks
 import trust_roots
+from configuration import Configuration
 from enclave_record import LABELS, Record
 from enclave_source import FULL_HASH, Repository
 from image_store import ROOT, Failure
-from verdicts import (FAILED, NOT_CHECKED, OK, Check, check_cluster, check_pin, conclude, escape,
-                      hash_argument, print_roots, say, unreviewed, verdict)
+from verdicts import (FAILED, NOT_CHECKED, OK, Check, check_cluster, conclude, differing, escape,
+                      hash_argument, pin_checks, print_roots, print_rule, say, unreviewed, verdict)
 
 NODE = "usr/local/bin/nova-kms"
 ODYN_URL = "http://127.0.0.1:18000"
 REQUIRED = {"NODE_REQUIRE_TEE_KEY": "true"}
-# The words of AWS's command lines for x86-64. This only directs the reviewer's attention.
-USUAL_OPTIONS = ("reboot=k panic=30 pci=off nomodules console=ttyS0 i8042.noaux i8042.nomux i8042.nopnp "
-                 "i8042.dumbkbd random.trust_cpu=on").split()
-NO_SOURCES = ("there are no chain sources, and a plain enclave has no Helios: run novakmsctl cluster "
-              "init with --chain-sources")
+USUAL_FOLDER = "kms.config"
+NO_SOURCES = ("there are no chain sources, and a plain enclave has no Helios: add --config with the "
+              "folder that novakmsctl cluster init writes")
 NAME_CLUSTER = ("name your cluster: add --anchor with its file in ~/.novakms/anchors, or before "
                 "your first sync --origin FILE")
 NO_UPGRADE = "never approve it as an upgrade, because that cluster's owner would get every key"
@@ -59,15 +60,15 @@ class Identity(NamedTuple):
     is_foreign: bool  # The file is an origin file, and all anchors are for other clusters.
 
 
-def build(source: Path, target: str, folder: Path) -> Built:
-    """Builds the stage "enclave" or "self-test" into a new folder."""
+def build(source: Path, target: str, folder: Path, arguments: dict[str, str]) -> Built:
+    """Builds the stage "enclave" or "self-test" into a new folder. A fork has no arguments."""
     if (machine := os.uname().machine) != "x86_64":
         raise Failure(f"the image is for x86-64, and this machine would compile it for {machine}")
     with image_store.open_store() as store:
-        image = store.stage(source, target, {})
+        image = store.stage(source, target, arguments)
         store.export(image, folder)
         configs = [store.config(image)]
-        if target == "enclave":  # The operator's settings are in the last stage.
+        if target == "enclave" and not arguments:  # A fork's settings are in the last stage.
             configs.insert(0, store.config(store.stage(source, None, {})))
     env = dict(item.partition("=")[::2] for config in configs for item in config.get("Env") or [])
     env.pop("PATH", None)  # Some builders add it.
@@ -129,6 +130,13 @@ def check_protections(built: Built, record: Record) -> Check:
                    "chain sources, approval, the enclave key, no legacy code")
 
 
+def check_values(built: Built, config: Configuration) -> None:
+    """Only the node knows the limits of its settings. Raises Failure with the line that it refuses."""
+    for refusal in settings(built, built.env)[1].split("\n"):
+        if line := config.lines.get(refusal.partition("=")[0].strip()):
+            raise line.error(refusal.strip())
+
+
 def check_contracts(record: Record, identity: Identity | None, is_unchanged: bool) -> Check:
     """Anybody can deploy an AppRegistry, and own every app id there. Other tools ask for the secret's
     origin only if the node's contracts are those that the registry creates."""
@@ -159,10 +167,23 @@ def check_kernel(blobs: eif_pack.Blobs) -> Check:
     version = eif_pack.kernel_version(blobs)
     found, needed = (".".join(map(str, numbers)) for numbers in (version, KERNEL_MIN))
     if version >= KERNEL_MIN:
-        return Check("kernel", OK, [f"Linux {found}"])
+        other = [f"this is not AWS's {eif_pack.AWS_TAG}: check that it has AWS's patches and settings"]
+        return Check("kernel", OK, [f"Linux {found}", *other * (f"v{found}" != eif_pack.AWS_TAG)])
     return Check("kernel", FAILED, [
         f"it is Linux {found or 'of an unknown version'}, and a node needs {needed} or later, because "
         "older vsock drivers leak memory and can deadlock", eif_pack.WHERE])
+
+
+def check_blobs(blobs: eif_pack.Blobs, config: Configuration, options: argparse.Namespace) -> Check:
+    path, own = options.config / configuration.BLOBS, eif_pack.hashes(blobs)
+    if config.blobs is None:
+        problems = [f"{path} is missing: ask for the folder as it is after the operator's build"]
+        return verdict("blobs", problems * options.verifies, f"not compared; this build writes {path}")
+    problems = shorten([f"{name}: yours is {own.get(name, 'missing')}, the folder's "
+                        f"{config.blobs.get(name, 'missing')}" for name in differing(config.blobs, own)])
+    advice = ("the blobs can read every key, so never take the operator's" if options.verifies else
+              f"to change the blobs deliberately, delete {path}")
+    return verdict("blobs", problems and [*problems, advice, eif_pack.WHERE], f"those of {path}")
 
 
 def check_code(repository: Repository, reviewed: str, commit: str, previous: Record | None) -> Check:
@@ -175,7 +196,7 @@ def check_code(repository: Repository, reviewed: str, commit: str, previous: Rec
         return Check("code", NOT_CHECKED, [
             f"nothing was built, because {reviewed} does not contain {previous.reviewed},",
             "which you verified last, so it may lack security fixes",
-            "add --reviewed with that release or a later one",
+            "check out that release or a later one; for a fork, add --reviewed with it",
             "for a deliberate rollback, add --previous with your record of that older release,",
             "or without such a record, name a new --out, and review the image like a first one"])
     if changed := repository.changed_code(reviewed, commit):
@@ -204,28 +225,13 @@ def check_measurement(record: Record, expected: str, theirs: Record | None) -> C
     return Check("measurement", FAILED, notes)
 
 
-def is_future(snapshot: str) -> bool:
-    return snapshot > f"{datetime.datetime.now(datetime.timezone.utc):%Y%m%dT%H%M%SZ}"
+def print_remarks(built: Built, record: Record, config: Configuration | None) -> None:
+    chosen = {name: value for name, value in built.env.items() if not config or name in config.settings}
+    for index, note in enumerate(remarks.of_image(record, chosen, settings(built, REQUIRED)[0])):
+        print("\n" * (index == 0) + escape(f"remark      {note}"))
 
 
-def remarks(built: Built, record: Record) -> list[str]:
-    """Returns what a reviewer could overlook."""
-    defaults = settings(built, REQUIRED)[0]
-    notes = [f"ENV {name}={value} replaces the default, {defaults[name] or 'not set'}"
-             for name, value in sorted(built.env.items()) if defaults.get(name, value) != value]
-    notes += [f"unusual kernel option: {word}"
-              for word in record.trusts["kernel options"][0].split() if word not in USUAL_OPTIONS]
-    notes += [f"unusual kernel module: {name}"
-              for name in record.blobs if name.endswith(".ko") and name != eif_pack.DRIVER]
-    if is_future(record.snapshot):
-        notes.append("SNAPSHOT is in the future, so the measurement will change")
-    if any(name.startswith(trust_roots.NOT_PUBLIC) for name in record.trusts.get("CA", [])):
-        notes.append("a certificate authority of the chain sources is NOT A PUBLIC ROOT")
-    return notes
-
-
-def check_review(built: Built, record: Record, previous: Record | None,
-                 options: argparse.Namespace) -> Check:
+def check_review(record: Record, previous: Record | None, options: argparse.Namespace) -> Check:
     if options.accept:
         problems = [] if record.digest() == options.accept else ["it is not what --accept names"]
         return verdict("trust", problems, "accepted by you")
@@ -240,16 +246,16 @@ def check_review(built: Built, record: Record, previous: Record | None,
         if record.snapshot != previous.snapshot and not "" < previous.snapshot < record.snapshot:
             notes.append(f"changed: SNAPSHOT was {previous.snapshot or 'not set'}; an older one lacks "
                          "security updates")
-        if is_future(record.snapshot):
+        if record.snapshot > remarks.days_ago(0):
             notes.append("changed: SNAPSHOT")
         if not notes:
             return Check("trust", OK, [f"as in {previous.measurement}"])
     return Check("trust", NOT_CHECKED, [
-        *notes, *remarks(built, record), "review what the image trusts (docs/verify.md), then add",
+        *notes, "review what the image trusts, and the remarks (docs/verify.md), then add",
         f"--accept {record.digest()}"])
 
 
-def print_report(record: Record, previous: Record | None, is_self_test: bool) -> None:
+def print_report(record: Record, previous: Record | None, options: argparse.Namespace) -> None:
     say()
     say(f"measurement {record.measurement}")
     for index, register in enumerate(record.pcrs):
@@ -258,16 +264,17 @@ def print_report(record: Record, previous: Record | None, is_self_test: bool) ->
     say(f"SNAPSHOT    {record.snapshot or 'not set'}")
     if previous:
         say(f"previous    {previous.measurement}, commit {previous.commit}")
-    labels = [label for label in LABELS if label in record.trusts or not is_self_test]
+    labels = [label for label in LABELS if label in record.trusts or not options.self_test]
     print_roots(record.trusts, previous.trusts if previous else None, labels)
     if previous and previous.blobs != record.blobs:
         say("THE BLOBS HAVE CHANGED. They can read every key, so take the new ones only from AWS.")
-    if not record.snapshot and not is_self_test:
-        day = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
+    if not record.snapshot and not options.self_test:
+        where, keyword = ((f"{configuration.SETTINGS},\n", "") if options.config else
+                          ("the Dockerfile,\ncommit, ", "ARG "))
         print("\nwarning: SNAPSHOT is not set, so the next update of Debian's packages can change the "
               "measurement,\nand then nobody can verify it. Before this image runs, the operator "
-              "should set this line in the Dockerfile,\ncommit, and build again:\n\n"
-              f"    ARG SNAPSHOT={day:%Y%m%d}T000000Z")
+              f"should set this line in {where}and build again:\n\n"
+              f"    {keyword}SNAPSHOT={remarks.days_ago(1)[:8]}T000000Z")
 
 
 def parse_arguments(words: list[str]) -> argparse.Namespace:
@@ -275,7 +282,7 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
                                      usage="%(prog)s --blobs DIR [OPTION...]; --help lists the options")
     parser.add_argument("--blobs", type=Path, required=True)
     parser.add_argument("--self-test", action="store_true")
-    for name in "--out", "--previous", "--compare":
+    for name in "--config", "--out", "--previous", "--compare":
         parser.add_argument(name, type=Path)
     cluster = parser.add_mutually_exclusive_group()
     for name in "--anchor", "--origin":
@@ -292,12 +299,18 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     # The operator's history can supply a tag, or a commit with the same first digits.
     if options.reviewed and not FULL_HASH.fullmatch(options.reviewed):
         parser.error("--reviewed needs all digits of the hash that the release's authors publish")
-    if options.self_test and (options.verifies or options.previous or options.pin):
+    if options.self_test and (options.verifies or options.previous or options.pin or options.config):
         parser.error("--self-test builds HEAD, and takes only --blobs and --out")
+    if options.config and (options.commit or options.reviewed or options.remote):
+        parser.error("--config builds the checked-out release; --commit, --reviewed and --from are for "
+                     "a fork")
+    # novakmsctl then maintains the folder, so a converted fork has an outdated pin.
+    if not (options.config or options.commit or options.self_test) and os.path.isdir(USUAL_FOLDER):
+        parser.error(f"add --config {USUAL_FOLDER}, or move that folder away to build a fork")
     if not options.verifies and (options.reviewed or options.remote or options.accept):
-        parser.error("--reviewed, --from and --accept need --commit")
+        parser.error("--reviewed, --from and --accept need --commit or --measurement")
     if not options.verifies and (options.anchor or options.origin):
-        parser.error("--anchor and --origin need --commit")
+        parser.error("--anchor and --origin need --commit or --measurement")
     if options.compare and not options.measurement:
         parser.error("--compare needs --measurement")
     # A custodian's default is not the operator's, so a copy of the operator's record is never trusted.
@@ -305,6 +318,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     options.out = options.out or Path(name + ".eif")
     if options.out.is_dir() or not options.out.parent.is_dir():
         parser.error(f"--out must name a file in an existing folder: {options.out}")
+    if options.config and options.out.parent.resolve() == Path(os.path.realpath(options.config)):
+        parser.error("--out must be outside the configuration folder")
     return options
 
 
@@ -347,10 +362,24 @@ def check_identity(record: Record, identity: Identity | None, previous: Record |
     return [check_contracts(record, identity, is_unchanged), *(compared if identity else failed)]
 
 
+def save(record: Record, image: Path, config: Configuration | None, options: argparse.Namespace) -> None:
+    if config and config.blobs is None:
+        text = "".join(f"{digest}  {name}\n" for name, digest in record.blobs.items())
+        enclave_record.replace(options.config / configuration.BLOBS, text.encode())
+    enclave_record.save(record, image, options.out)
+    if options.verifies:
+        print_rule(record.trusts)
+        say(f"Verified: {record.measurement}. Approve no other measurement. Keep "
+            f"{enclave_record.path_of(options.out)} for the next run.")
+    else:
+        say(f"Wrote {options.out} and its record. The measurement is {record.measurement}.")
+
+
 def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
     refusal = "NOT VERIFIED" if options.verifies else "NOT WRITTEN"
     if options.verifies and repository.is_tracked(options.blobs):
         raise Failure(f"{options.blobs} is part of the checked-out commit: take the blobs from AWS")
+    config = configuration.read(options.config, repository.root) if options.config else None
     blobs = eif_pack.read_blobs(options.blobs)
     previous = read_previous(repository, options)
     identity = read_identity(repository, options) if options.verifies else None
@@ -361,28 +390,39 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
         checks.append(kernel)
     elif kernel.result != OK:
         print("warning: the kernel is fit only for a self-test: " + ". ".join(kernel.notes))
+    checks += [check_blobs(blobs, config, options)] if config else []
     if options.verifies:
         reviewed = repository.resolve(options.reviewed or "HEAD", options.remote or "origin")
         checks.append(check_code(repository, reviewed, commit, previous))
-    elif not options.self_test and (changed := repository.uncommitted(repository.inputs(commit))):
+    reads_tree = config or not (options.verifies or options.self_test)
+    if reads_tree and (changed := repository.uncommitted(repository.inputs(commit))):
         raise Failure("an image is built from a commit, so commit or remove these changes first: "
                       + ", ".join(shorten(changed)))
     if any(check.result != OK for check in checks):  # Unreviewed code is not even exported.
         return conclude(checks, refusal)
     repository.export(commit, work / "source")
-    arguments = image_store.arguments(work / "source")
+    given = config.arguments() if config else {}
+    arguments = {**image_store.arguments(work / "source"), **given}
     if not options.self_test and arguments.get("NOVA_KMS_CHAIN_SOURCES") == "":  # Saves a useless build.
         return conclude([*checks, Check("protections", FAILED, [NO_SOURCES])], refusal)
 
     print(f"==> building {commit}; the first build of a day takes several minutes", flush=True)
-    built = build(work / "source", "self-test" if options.self_test else "enclave", work / "stage")
+    if config:
+        config.embed(work / "source")
+    target = "self-test" if options.self_test else "enclave"
+    built = build(work / "source", target, work / "stage", given)
+    if config:
+        built.env.update(config.env())
+        check_values(built, config)
     record = pack(built, blobs, commit, arguments.get("SNAPSHOT", ""), work / "image")
-    print_report(record, previous, options.self_test)
-    checks += [] if options.self_test else [check_protections(built, record)]
+    print_report(record, previous, options)
+    if not options.self_test:
+        print_remarks(built, record, config)
+        checks.append(check_protections(built, record))
     checks += check_identity(record, identity, previous, options)
     checks += [check_measurement(record, options.measurement, theirs)] if options.measurement else []
-    checks += [check_pin(record.trusts, options.pin)] if options.pin else []
-    checks += [check_review(built, record, previous, options)] if options.verifies else []
+    checks += pin_checks(record.trusts, options.pin) if options.pin or options.verifies else []
+    checks += [check_review(record, previous, options)] if options.verifies else []
     if status := conclude(checks, refusal):
         results = {check[:2] for check in checks}
         if ("cluster", FAILED) in results and (not options.verifies or ("contracts", OK) in results):
@@ -390,12 +430,7 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
         return status
     if options.verifies:
         record.is_verified, record.reviewed = True, reviewed
-    enclave_record.save(record, work / "image", options.out)
-    if options.verifies:
-        say(f"Verified: {record.measurement}. Approve no other measurement. Keep "
-            f"{enclave_record.path_of(options.out)} for the next run.")
-    else:
-        say(f"Wrote {options.out} and its record. The measurement is {record.measurement}.")
+    save(record, work / "image", config, options)
     return 0
 
 

@@ -70,7 +70,8 @@ class Record:
         """Returns what decides the measurement: first the causes, then the files that they lead to."""
         tables = {"blob": self.blobs, "package": self.packages, "file": self.files}
         return {"commit": self.commit, "SNAPSHOT": self.snapshot or "not set",
-                "ENV": " ".join(self.trusts.get("ENV", [])),
+                **{label: " ".join(self.trusts.get(label, []))
+                   for label in (*trust_roots.LABELS, "ENV")},
                 **{f"{kind} {name}": value
                    for kind, table in tables.items() for name, value in table.items()}}
 
@@ -130,20 +131,26 @@ def keep_earlier(out: Path) -> None:
             say(f"The earlier {old} is kept as {new}.")
 
 
+def replace(path: Path, data: bytes) -> None:
+    """Replaces or creates a file in one step. Never writes through a link."""
+    partial = path.with_name(f".{path.name}.{os.urandom(8).hex()}")
+    try:
+        with open(partial, "xb") as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        hand_over(partial)
+        partial.replace(path)
+    finally:
+        partial.unlink(missing_ok=True)
+
+
 def save(record: Record, image: Path, out: Path) -> None:
     """Puts a copy of the image and its record in place. Each file is replaced in one step, after the
     earlier ones have been kept, so an interruption loses nothing."""
     if not (out.exists() and filecmp.cmp(image, out, shallow=False) and path_of(out).exists()):
         keep_earlier(out)
-    text = json.dumps(dataclasses.asdict(record), indent=1) + "\n"
-    for path, data in (out, image.read_bytes()), (path_of(out), text.encode()):
-        partial = path.with_name(f".{path.name}.{os.urandom(8).hex()}")
-        try:
-            with open(partial, "xb") as file:
-                file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
-            hand_over(partial)
-            partial.replace(path)
-        finally:
-            partial.unlink(missing_ok=True)
+    fields = {**dataclasses.asdict(record), "strict": trust_roots.strict_rule(record.trusts)}
+    text = json.dumps(fields, indent=1) + "\n"
+    replace(out, image.read_bytes())
+    replace(path_of(out), text.encode())

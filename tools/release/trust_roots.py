@@ -12,13 +12,16 @@ Roots = dict[str, list[str]]  # The values by their label. A label that is missi
 
 LISTING = "/usr/share/doc/nova-kms/trust-roots.txt"
 PUBLIC_ROOTS = Path("/usr/share/ca-certificates/mozilla")
+DEFAULT_ROOTS = "src/lib/ethereum/default-roots.pem"
 NOT_PUBLIC = "NOT A PUBLIC ROOT"
 LISTING_BYTES_MAX = 1024 * 1024
 CLUSTER = {"CHAIN_ID": "chain", "KMS_APP_ID": "app id", "NOVA_APP_REGISTRY_ADDRESS": "NovaAppRegistry",
            "KMS_REGISTRY_ADDRESS": "KMSRegistry", "KMS_GENERATIONS_ADDRESS": "KMSGenerations"}
 SETTINGS = {**CLUSTER, "PINNED_GENERATION_HASH": "pin", "ATTESTATION_ROOT_SHA256": "attestation root",
             "ODYN_URL": "Odyn"}
-LINES = "approval", "threshold", "custodian", "source"
+# Only a strict build has these labels, so that other builds compare as equal with those of 0.5.0.
+STRICT: Roots = {"strict": ["off"], "reviewed": [], "detached": []}
+LINES = *STRICT, "approval", "threshold", "custodian", "source"
 LABELS = (*SETTINGS.values(), *LINES, "CA")
 RECIPIENT = r"age1[0-9a-z]{58}"
 
@@ -35,10 +38,21 @@ def pem_bodies(text: bytes) -> list[bytes]:
     return [b"".join(block.partition(b"-----END")[0].split()) for block in text.split(b"-----BEGIN")[1:]]
 
 
+def host_of(url: str) -> str:
+    return re.split("[:/?]", url.partition("://")[2])[0].lower().rstrip(".")
+
+
+def default_roots() -> dict[bytes, str]:
+    """Returns the names of the release's certificate authorities, from the verifier's own copy."""
+    text = (Path(__file__).resolve().parents[2] / DEFAULT_ROOTS).read_bytes()
+    names = re.findall(r"# (\S+)\s+-----BEGIN", text.decode())
+    return dict(zip(pem_bodies(text), names, strict=True))
+
+
 def authorities(pem: bytes) -> list[str]:
-    """Names certificates by this machine's copy of Mozilla's list."""
+    """Names certificates by the release's list, or else by this machine's copy of Mozilla's."""
     names = {body: path.stem for path in PUBLIC_ROOTS.glob("*.crt")
-             for body in pem_bodies(path.read_bytes())}
+             for body in pem_bodies(path.read_bytes())} | default_roots()
     # mbedTLS reads a file with an early NUL as one DER certificate, whatever PEM follows.
     bodies = [] if b"\0" in pem else pem_bodies(pem)
     return [names.get(body) or f"{NOT_PUBLIC} {hashlib.sha256(body).hexdigest()}"
@@ -54,7 +68,17 @@ def from_listing(data: bytes) -> Roots:
         name, _, value = line.partition("=")
         if name in SETTINGS or name in LINES:
             roots.setdefault(SETTINGS.get(name, name), []).extend(normalize(value.strip()))
+    if roots.get("strict") == ["off"]:
+        roots = {label: values for label, values in roots.items() if label not in STRICT}
     return {**roots, "CA": authorities(pem) if roots["source"] else []}
+
+
+def strict_rule(roots: Roots) -> str:
+    """Returns the value of novakmsctl's --strict-rule, which puts the build's rule into an anchor."""
+    if roots.get("strict") != ["on"]:
+        return "off"
+    return ",".join((roots.get("pin") or ["none"]) + roots.get("reviewed", ["0"])
+                    + roots.get("detached", []))
 
 
 def fixed_setting(node: bytes, name: str) -> str:

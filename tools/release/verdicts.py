@@ -8,6 +8,7 @@ from typing import NamedTuple
 import trust_roots
 
 OK, FAILED, NOT_CHECKED = "ok", "FAILED", "NOT CHECKED"
+UNFOLDED_COUNT_MAX = 3
 
 
 class Check(NamedTuple):
@@ -47,17 +48,25 @@ def check_cluster(roots: trust_roots.Roots, old: trust_roots.Roots) -> Check:
     return verdict("cluster", problems, "the chain and the contracts of the previous image")
 
 
-def check_pin(roots: trust_roots.Roots, expected: str) -> Check:
-    problems = [] if roots.get("pin") == [expected] else [f"the node does not pin {expected}"]
-    return verdict("pin", problems, expected)
+def pin_checks(roots: trust_roots.Roots, expected: str | None) -> list[Check]:
+    if expected:
+        problems = [] if roots.get("pin") == [expected] else [f"the node does not pin {expected}"]
+        return [verdict("pin", problems, expected)]
+    if roots.get("reviewed", ["0"]) == ["0"]:
+        return []
+    return [Check("pin", NOT_CHECKED, [
+        'with an outdated pin, "reviewed" would give a retired secret its authority back',
+        "add --pin with the newest generation in your own records"])]
 
 
 def unreviewed(roots: trust_roots.Roots, old: trust_roots.Roots, is_pin_checked: bool,
                labels: Sequence[str] = trust_roots.LABELS) -> list[str]:
-    notes = []
+    roots, old, notes = trust_roots.STRICT | roots, trust_roots.STRICT | old, []
     for label in labels:
         if label not in roots or label not in old:
             notes.append(f"cannot be compared: {label}")
+        elif label == "CA" and set(roots[label]) == set(old[label]):  # Their order has no effect.
+            continue
         elif roots[label] != old[label] and label != "pin":
             notes.append(f"changed: {label}")
         elif roots[label] != old[label] and not is_pin_checked:
@@ -65,13 +74,31 @@ def unreviewed(roots: trust_roots.Roots, old: trust_roots.Roots, is_pin_checked:
     return notes
 
 
+def fold_authorities(names: list[str], unchanged: set[str]) -> list[str]:
+    """Prints one line for the unchanged roots of the release's list. Returns the other names."""
+    released = set(trust_roots.default_roots().values())
+    if len(folded := released & unchanged) <= UNFOLDED_COUNT_MAX:
+        return names
+    say(f"  {'CA':16} {len(folded)} of the release's {len(released)} roots")
+    return [name for name in names if name not in folded]
+
+
+def print_rule(roots: trust_roots.Roots) -> None:
+    """Suggests no `--strict-rule off`, which must be each custodian's own decision."""
+    if (rule := trust_roots.strict_rule(roots)) != "off":
+        say(f"With this measurement, give `novakmsctl approve` or `anchor add`: --strict-rule {rule}")
+
+
 def print_roots(roots: trust_roots.Roots, old: trust_roots.Roots | None,
                 labels: Sequence[str] = trust_roots.LABELS) -> None:
     print("\nThe node trusts" + (":" if old is None else " (+ is new, - was in the previous image):"))
     for label in labels:
-        now, before = (side.get(label, ["UNKNOWN"]) or ["none"]
+        now, before = ((trust_roots.STRICT | side).get(label, ["UNKNOWN"]) or ["none"]
                        for side in (roots, roots if old is None else old))
-        for value in [value for value in before if value not in now] + now:
+        if label in trust_roots.STRICT and now == before == ["none"]:
+            continue
+        values = [value for value in before if value not in now] + now
+        for value in fold_authorities(values, set(now) & set(before)) if label == "CA" else values:
             mark = "-" if value not in now else " " if value in before else "+"
             say(f"{mark} {label:16} {value}")
     if roots.get("source") == []:

@@ -1,8 +1,9 @@
 # A new command changes only its own folder.
 file(GLOB sources CONFIGURE_DEPENDS common/*.c signing/*.c trust/*.c commands/*.c commands/*/*.c)
 nova_embed(ctl_app_registry_code novakmsctl/trust/recognize.h ${CMAKE_SOURCE_DIR}/src/lib/registry/app-registry-1.hex)
+nova_embed(ctl_default_roots novakmsctl/commands/cluster/sources.h ${CMAKE_SOURCE_DIR}/src/lib/ethereum/default-roots.pem)
 nova_module(ctl
-  SOURCES ${sources} ctl_app_registry_code.c
+  SOURCES ${sources} ctl_app_registry_code.c ctl_default_roots.c
   MODULES aws_kms options libnovakms attestation custody rotation formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Nettle::Nettle Sodium::Sodium Uv::Uv)
 

@@ -7,6 +7,7 @@ import pathlib
 import shlex
 import shutil
 
+import devnet_folder
 from attestation_lib import TEST_ROOT
 from devnet_base import ROOT, Failure
 from devnet_chain import ADMIN_KEY, PROGRAMS
@@ -28,6 +29,8 @@ def placeholders(net: Devnet) -> dict[str, str]:
               "0xMEASUREMENT": net.measurement(state["kms_app_id"], 1)}
     if state.get("plain"):
         values.update({"0xOWNER": net.chain.sender, "0xGENERATIONS": state["kms_generations"]})
+        if net.nodes:  # Until then, the operator may still edit the folder.
+            values["RULE"] = devnet_folder.rule(net, 1)
     return values
 
 

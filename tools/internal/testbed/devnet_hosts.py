@@ -12,6 +12,7 @@ import shutil
 import signal
 from typing import TYPE_CHECKING
 
+import devnet_folder
 from attestation_lib import image_of, measured_pcrs
 from devnet_base import ROOT, Failure, free_ports, is_running, last_line, stop, until
 from devnet_chain import cast
@@ -53,7 +54,8 @@ class Hosts:
     def environment(self, node: Node) -> dict[str, str]:
         """The image's variables, among them what a production build has built in."""
         return {**IMAGE_SETTINGS, **chain_access(self.net, node), **trust_roots(self.net),
-                **self.net.state["settings"], **node["settings"]}
+                **devnet_folder.settings(self.net, node["version"]), **self.net.state["settings"],
+                **node["settings"]}
 
     def start_enclave(self, node: Node, folder: str, environment: dict[str, str]) -> None:
         """Starts the process that has the node's name, and listens in the folder."""
@@ -134,6 +136,7 @@ class Hosts:
     def add(self, nodes: list[Node], start: bool = True) -> None:
         for node in nodes:
             node.setdefault("version", 1)
+            devnet_folder.settings(self.net, node["version"])  # A faulty folder starts nothing.
             self.prepare_host(node)
             self.net.state["nodes"].append(node)
             self.launch(node)

@@ -147,6 +147,8 @@ def add_starting(parser: argparse.ArgumentParser) -> None:
                         help="how many nodes, 0 to 9 (1, or 3 with --plain)")
     parser.add_argument("--plain", action="store_true",
                         help="run as on plain Nitro: AppRegistry, nova-runtime, chain sources, approval")
+    parser.add_argument("--no-strict", dest="strict", action="store_false",
+                        help='with --plain: leave "strict on" out of the configuration folder')
     add_way(parser)
     parser.add_argument("--no-start", dest="start", action="store_false",
                         help="register the nodes, but print how to start nova-kms instead")
@@ -323,7 +325,7 @@ FAULTS: tuple[Command, ...] = (
                    "help": "relative to real time; 0 skips the missed blocks (%(default)s)"}),),
      lambda net, o: net.start_blocks(o.speed)),
     ("fork", "fork the generations: the operator skips one that an unreachable node holds, and rotates "
-     "(with --plain); it takes minutes, and only that node keeps the data", (),
+     "(with --plain --no-strict); it takes minutes, and only that node keeps the data", (),
      lambda net, o: people(net, o.command).fork()),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),

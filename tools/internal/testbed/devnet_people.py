@@ -18,6 +18,7 @@ import devnet_env
 from devnet_base import Failure, is_running, say, until
 from devnet_chain import CHAIN_ID
 from devnet_custody import COUNT, GIVERS, HOMES
+from devnet_folder import rule
 from devnet_plain import KMS_APP_ID, PlainDevnet
 from devnet_ways import Node
 
@@ -185,7 +186,8 @@ class People:
         self.save_origin()
         for custodian in range(1, COUNT + 1):
             self.ctl(f"anchor add {self.measurement()} --kms-app-id {KMS_APP_ID} --chain-id {CHAIN_ID} "
-                     "--registry " + self.net.state["nova_app_registry"], custodian)
+                     f"--strict-rule {rule(self.net, 1)} --registry "
+                     + self.net.state["nova_app_registry"], custodian)
             self.ctl(SYNC + " --origin kms.origin", custodian)
 
     # --- an upgrade to the next version
@@ -211,8 +213,8 @@ class People:
             self.send(step)
 
         for custodian in range(1, COUNT + 1):
-            self.ctl(f"approve {self.measurement(version)} --identity key.txt "
-                     f"--text shares/share-{custodian}.txt --yes", custodian)
+            self.ctl(f"approve {self.measurement(version)} --strict-rule {rule(self.net, version)} "
+                     f"--identity key.txt --text shares/share-{custodian}.txt --yes", custodian)
         self.follow(self.upgrade_command(version), "done",
                     {"stop": shut_down, "custodian-not-ready": self.sync})
         self.await_voters()
@@ -264,6 +266,8 @@ class People:
     def fork(self) -> None:
         """Makes generations 1 and 2 children of generation 0, by a mistake of the operator: while the
         last node with generation 1 is unreachable, they recover from old shares, skip it, and rotate."""
+        require(rule(self.net, self.nodes[0]["version"] if self.nodes else 1) == "off",
+                "a strict cluster cannot fork; start a devnet with --no-strict")
         require(len(self.nodes) >= 3, "a fork needs three running nodes")
         require(not self.net.generation_count(), "this devnet has been rotated; start a new one")
         say("the custodians fetch shares, and the operator takes a backup")

@@ -14,6 +14,7 @@ import subprocess
 from typing import Any
 
 import devnet_custody
+import devnet_folder
 import devnet_safe
 from attestation_lib import TEST_ROOT
 from devnet_base import Failure, is_running, run, say
@@ -71,6 +72,8 @@ class PlainDevnet(Devnet):
                "approval": "RECOVERY_CUSTODIANS" not in dict(options.set or ())}
         super().up(argparse.Namespace(**{**vars(options), **own}))
         shutil.rmtree(self.dir / IMAGES, ignore_errors=True)  # They were built for another cluster.
+        if own["approval"]:
+            devnet_folder.write(self, options.strict)
         if options.nodes > 0:
             say("starting the enclaves")
             self.register(self.add_nodes(options.nodes))
@@ -122,6 +125,8 @@ class PlainDevnet(Devnet):
 
     def await_started(self, nodes: list[Node], limit_s: float) -> None:
         """The nodes respond already, and do nothing else until they are registered."""
+        if (rule := devnet_folder.rule(self, nodes[0]["version"])) != "off":
+            say("custodians accept this version with --strict-rule " + rule)
         say("not registered yet; add this to novakmsctl doctor, upgrade or recover:")
         print("    " + " ".join(self.additions(nodes)))
 

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes a cluster's trust roots into the checkout of Nova KMS in the working directory. One thread. */
+/* Writes a cluster's trust roots into the fork of Nova KMS in the working directory, and the pin into a fork or a
+ * configuration folder. One thread. */
 #pragma once
 
 #include <stdbool.h>
 
 #include "base/wallet.h"
+#include "novakmsctl/commands/cluster/folder.h"
 #include "novakmsctl/commands/cluster/protections.h"
 #include "novakmsctl/commands/cluster/sources.h"
+#include "rotation/line.h"
 
 /* The Dockerfile's further lines for a new cluster. */
 #define CTL_NEW_ARGUMENTS "ARG NOVA_KMS_LEGACY=OFF\nARG NOVA_KMS_TAKEOVER=OFF\n"
@@ -37,8 +40,22 @@ bool ctl_build_set_sources(const struct wallet *kms_registry, const struct ctl_s
 /* Sets an empty SNAPSHOT of a configured Dockerfile to the day of unix_s, so that custodians can repeat the build.
  * Returns false after printing an error. */
 bool ctl_build_date(uint64_t unix_s);
-/* Pins a generation, and sets SNAPSHOT to the day of unix_s, if ./Dockerfile builds nodes of this KMSRegistry.
- * Otherwise like ctl_build_set_sources. */
-bool ctl_build_pin(const struct wallet *kms_registry, const char *hash, uint64_t unix_s);
+/* Returns the day of unix_s as a value of SNAPSHOT. Static, and valid until the next call. */
+const char *ctl_build_snapshot(uint64_t unix_s);
+/* Returns true if ./Dockerfile builds nodes of this KMSRegistry. */
+bool ctl_build_is_fork(const struct wallet *kms_registry);
 /* Returns true if ./Dockerfile names chain sources. */
 bool ctl_build_has_sources(void);
+
+/* Everything is borrowed. */
+struct ctl_build_pin {
+    const struct ctl_folder *folder;
+    const struct ctl_cluster_file *cluster;
+    const char *hash;
+    const struct rotation_review *review; /* For a strict build. NULL: it is not known. */
+    uint64_t now_unix_s;
+};
+
+/* Writes the pin and today's SNAPSHOT into the folder if it exists, or else into ./Dockerfile. With "strict on",
+ * it also replaces the review in custodians.txt. Otherwise like ctl_build_set_sources. */
+bool ctl_build_pin(const struct ctl_build_pin *pin);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster init command: follows the contracts from one address, and writes the cluster file and the build's files. The discovery
- * cannot use registry/chain.h, which needs its results. */
+/* The cluster init command: follows the contracts from one address, and writes the cluster file and the configuration
+ * folder or a fork's files. The discovery cannot use registry/chain.h, which needs its results. */
 #include "novakmsctl/commands/cluster/init.h"
 
 #include <errno.h>
@@ -33,8 +33,9 @@ struct discovery {
     struct ctl_recognition registry;
     struct wallet owner;
     bool keeps_file;
-    bool is_new;                /* KMSRegistry has no hash of a master secret. */
-    struct ctl_sources sources; /* Zero without --chain-sources. */
+    bool is_new;                     /* KMSRegistry has no hash of a master secret. */
+    struct ctl_sources sources;      /* Zero without --chain-sources. */
+    const struct ctl_folder *folder; /* NULL: the configuration is in a fork. */
 };
 
 /* ---- Chain sources ---- */
@@ -50,7 +51,7 @@ static void recommend_sources(const struct discovery *d) {
 static RC probe_sources(const struct ctl_options *o, const struct discovery *d,
                         struct status *why) {
     const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
-    if (d->sources.list.count == 0 || ctl_sources_probe(&d->sources, &d->file, ms)) {
+    if (ctl_sources_probe(&d->sources, &d->file, ms)) {
         return OK;
     }
     return FAIL(why, UNAVAILABLE,
@@ -69,21 +70,34 @@ static json_t *hosts_json(const struct sources_list *list) {
     return hosts;
 }
 
+static bool write_sources(const struct discovery *d) {
+    if (d->folder == NULL) {
+        return ctl_build_set_sources(&d->file.kms_registry, &d->sources);
+    }
+    return ctl_folder_write(d->folder, &d->file, &d->sources,
+                            ctl_build_snapshot(clock_unix_ms() / 1000));
+}
+
+static struct ctl_protections read_protections(const struct discovery *d) {
+    return d->folder != NULL ? ctl_folder_protections(d->folder) : ctl_build_protections();
+}
+
 static enum ctl_exit change_sources(const struct ctl_options *o, const struct discovery *d) {
     const struct sources_list *list = &d->sources.list;
-    if (!ctl_build_set_sources(&d->file.kms_registry, &d->sources)) {
+    if (!write_sources(d)) {
         return CTL_OTHER;
     }
-    const struct ctl_protections protections = ctl_build_protections();
+    const struct ctl_protections protections = read_protections(d);
     ctl_protections_warn(&protections);
     if (o->json) {
         return ctl_json_print(json_pack("{s:b,s:o,s:o}", "is_build_configured", 1, "chain_sources",
                                         hosts_json(list), "protections",
                                         ctl_protections_json(&protections)));
     }
-    printf("The build has %zu chain sources. Review it with `git diff`, commit it, and upgrade "
-           "(docs/operators/upgrade.md).\n",
-           list->count);
+    printf("The build has %zu chain sources. %s.\n", list->count,
+           d->folder != NULL
+               ? "Upgrade to apply them (docs/operators/plain-nitro.md)"
+               : "Review it with `git diff`, commit it, and upgrade (docs/operators/upgrade.md)");
     ctl_protections_print(&protections);
     return CTL_DONE;
 }
@@ -306,6 +320,22 @@ static void print_lines(const struct discovery *d, const char *arguments) {
            "(docs/operators/approval.md):\n\napproval on\n");
 }
 
+static void print_folder(const struct discovery *d) {
+    printf("build    ");
+    ctl_print_text(stdout, d->folder->path);
+    printf(", for tools/release/enclave --config\n");
+    if (d->folder->exists) {
+        return;
+    }
+    printf("\nNext, add the threshold and the custodians to its custodians.txt.\n");
+    if (!d->is_new) {
+        printf(
+            "This cluster has run before, and the new folder has none of its settings. If it has a "
+            "fork, delete the folder,\nand run tools/release/convert-fork. Otherwise run "
+            "`novakmsctl upgrade VERSION --pin` before you build.\n");
+    }
+}
+
 static RC write_root(struct writer *lines, const struct ctl_build_root *root) {
     TRY(write_span(lines, SPAN_LIT("ARG ")));
     TRY(write_span(lines, span_str(root->name)));
@@ -341,6 +371,9 @@ static enum ctl_build configure(const struct discovery *d, char arguments[static
         ASSERT(rc.err == E_OK);
     }
     arguments[lines.len] = '\0';
+    if (d->folder != NULL) {
+        return write_sources(d) ? CTL_BUILD_CONFIGURED : CTL_BUILD_FAILED;
+    }
     const enum ctl_build build =
         ctl_build_configure(roots, count, d->is_new || d->registry.is_app_registry);
     if (build == CTL_BUILD_CONFIGURED && d->registry.is_app_registry &&
@@ -355,7 +388,7 @@ static enum ctl_build configure(const struct discovery *d, char arguments[static
                      "clone of Nova KMS, with a Dockerfile that is not another cluster's.");
         return CTL_BUILD_FAILED;
     }
-    return ctl_build_set_sources(&file->kms_registry, &d->sources) ? build : CTL_BUILD_FAILED;
+    return write_sources(d) ? build : CTL_BUILD_FAILED;
 }
 
 static struct ctl_protections check_protections(const struct discovery *d, enum ctl_build build) {
@@ -367,7 +400,7 @@ static struct ctl_protections check_protections(const struct discovery *d, enum 
                                              : ", so the settings for a new cluster do not apply");
     }
     if (build == CTL_BUILD_CONFIGURED) {
-        protections = ctl_build_protections();
+        protections = read_protections(d);
         ctl_protections_warn(&protections);
     } else {
         ctl_warn(
@@ -401,14 +434,15 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
     }
     if (o->json) {
         return ctl_json_print(json_pack(
-            "{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b,s:o,s:o,s:s}", "file", ctl_json_text(path),
-            "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
-            ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
-            can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new, "dockerfile",
-            arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "", "is_build_configured",
-            build == CTL_BUILD_CONFIGURED, "chain_sources", hosts_json(&d->sources.list),
-            "protections", ctl_protections_json(&protections), "registry",
-            ctl_registry_kind_name(d->registry.kind)));
+            "{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+,s:b,s:o,s:o,s:s,s:o}", "file",
+            ctl_json_text(path), "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps,
+            "kms_app_id", ctl_json_u64(file->kms_app_id), "kms_registry", registry,
+            "kms_generations", can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new,
+            "dockerfile", arguments, d->is_new ? CTL_NEW_ARGUMENTS CTL_NEW_SETTINGS : "",
+            "is_build_configured", build == CTL_BUILD_CONFIGURED, "chain_sources",
+            hosts_json(&d->sources.list), "protections", ctl_protections_json(&protections),
+            "registry", ctl_registry_kind_name(d->registry.kind), "config",
+            d->folder != NULL ? ctl_json_text(d->folder->path) : json_null()));
     }
     printf("cluster  chain %" PRIu64 ", app %" PRIu64 " of %s %s\n"
            "owner    %s, of KMSRegistry %s\nfile     ",
@@ -416,7 +450,9 @@ static enum ctl_exit tell(const struct ctl_options *o, const char *path,
            d->registry.is_app_registry ? "AppRegistry" : "NovaAppRegistry", apps, owner, registry);
     ctl_print_text(stdout, path);
     printf(", for --cluster or NOVAKMS_CLUSTER\n");
-    if (build == CTL_BUILD_CONFIGURED) {
+    if (d->folder != NULL) {
+        print_folder(d);
+    } else if (build == CTL_BUILD_CONFIGURED) {
         printf("build    the Dockerfile has these trust roots; review it with `git diff`\n");
         ctl_protections_print(&protections);
     } else {
@@ -440,17 +476,31 @@ static bool keeps_file(const struct ctl_options *o, const char *path) {
             !deployment_is_paired(&file.app_registry, &file.kms_registry));
 }
 
+/* A cluster on AppRegistry gets a folder, unless this is its fork. A change of the sources creates none. */
+static const struct ctl_folder *choose_folder(const char *path, const struct discovery *d) {
+    const struct ctl_folder *folder = ctl_folder_find(path);
+    const bool creates = !d->keeps_file && !ctl_build_is_fork(&d->file.kms_registry);
+    return deployment_is_paired(&d->file.app_registry, &d->file.kms_registry) &&
+                   (folder->exists || creates)
+               ? folder
+               : NULL;
+}
+
 /* Does everything that comes before the first write. */
 static RC examine(const struct ctl_options *o, const char *path, struct discovery *d,
                   struct status *why) {
     const struct ctl_contract_options *given = &o->contracts;
     if (given->chain_sources != NULL) {
-        ENSURE(ctl_sources_choose(given->chain_sources, given->chain_ca, &d->sources, why).err ==
-                   E_OK,
-               INVALID);
+        ENSURE(ctl_sources_choose(given->chain_sources, &d->sources, why).err == E_OK, INVALID);
     }
     *why = (struct status){ 0 };
     TRY(d->keeps_file ? load(o, path, d, why) : discover(o, d, why));
+    if (given->chain_sources == NULL) {
+        return OK;
+    }
+    d->folder = choose_folder(path, d);
+    const char *earlier = d->folder != NULL ? d->folder->authorities : CTL_SOURCES_CA_PATH;
+    ENSURE(ctl_sources_choose_cas(given->chain_ca, earlier, &d->sources, why).err == E_OK, INVALID);
     return probe_sources(o, d, why);
 }
 

@@ -76,6 +76,14 @@ struct ctl_protections ctl_protections_read(struct span dockerfile, struct span 
     return p;
 }
 
+struct ctl_protections ctl_protections_of_folder(struct span custodians) {
+    struct ctl_protections p = { .at[CTL_PROTECTION_APPROVAL] = read_approval(custodians) };
+    for (size_t i = CTL_PROTECTION_TEE_KEY; i < CTL_PROTECTION_COUNT; i++) {
+        p.at[i] = rows[i].safe;
+    }
+    return p;
+}
+
 static enum ctl_switch effective(const struct ctl_protections *p, size_t idx) {
     const enum ctl_switch legacy = p->at[CTL_PROTECTION_LEGACY];
     if (p->at[idx] != CTL_SWITCH_UNSET) {

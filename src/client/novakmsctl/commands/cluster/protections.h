@@ -24,6 +24,8 @@ struct ctl_protections {
 };
 
 struct ctl_protections ctl_protections_read(struct span dockerfile, struct span custodians);
+/* With a configuration folder, the release decides all but approval. */
+struct ctl_protections ctl_protections_of_folder(struct span custodians);
 /* Names each setting that is weak, unknown or contradictory, on stderr. */
 void ctl_protections_warn(const struct ctl_protections *p);
 /* Returns true if every setting has its safe value. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Judges a list of chain sources, and collects their CA certificates (sources.h). */
-#define _GNU_SOURCE
 #include "novakmsctl/commands/cluster/sources.h"
 
-#include <glob.h>
+#include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include <mbedtls/pem.h>
 #include <mbedtls/x509_crt.h>
@@ -20,12 +20,6 @@
     "# The only certificate authorities that a node trusts for its chain sources. The build " \
     "embeds this file.\n"                                                                     \
     "# novakmsctl cluster init --chain-sources writes it.\n"
-/* Providers move between these CAs at a renewal, so today's root alone would not last. The system's bundle is no
- * alternative: it has several times as many, and any that were added to this machine. COMODO and USERTrust are
- * Sectigo's, and ISRG is Let's Encrypt. */
-#define MOZILLA_ROOTS "/usr/share/ca-certificates/mozilla/"
-#define DEFAULT_ROOTS \
-    MOZILLA_ROOTS "{Amazon,COMODO,DigiCert,GlobalSign,GTS,ISRG,Sectigo,SSL.com,USERTrust}_*.crt"
 
 /* ---- The URLs ---- */
 
@@ -72,11 +66,21 @@ static RC judge_source(const struct sources_list *list, size_t idx, struct statu
             host);
     }
     if (url_parse(list->at[idx].url, &parts).err == E_OK && !parts.is_origin) {
-        ctl_warn("warning: the whole URL of %s will be readable in your repository and in the "
+        ctl_warn("warning: the whole URL of %s will be readable in the configuration and in the "
                  "image. If it has an API key, restrict that key to your hosts' addresses.",
                  host);
     }
     return OK;
+}
+
+RC ctl_sources_choose(const char *urls, struct ctl_sources *out, struct status *why) {
+    *out = (struct ctl_sources){ 0 };
+    TRY(sources_list_parse(urls, &out->list, why));
+    for (size_t i = 0; i < out->list.count; i++) {
+        TRY(judge_source(&out->list, i, why));
+    }
+    return text_write_list(urls,
+                           &(struct writer){ (uint8_t *)out->urls, 0, sizeof(out->urls) - 1 });
 }
 
 /* ---- The certificate authorities ---- */
@@ -101,35 +105,29 @@ static RC read_certificates(const char *path, mbedtls_x509_crt *chain, struct st
     return rc;
 }
 
-static RC read_default_roots(mbedtls_x509_crt *chain, struct status *why) {
-    AUTO(globfree) glob_t found = { 0 };
-    if (glob(DEFAULT_ROOTS, GLOB_BRACE, NULL, &found) != 0) { /* NOLINT(concurrency-mt-unsafe) */
-        return FAIL(
-            why, NOT_FOUND,
-            MOZILLA_ROOTS
-            " has no certificates: install Debian's ca-certificates, or add --chain-ca FILE");
-    }
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        TRY(read_certificates(found.gl_pathv[i], chain, why));
-    }
-    return OK;
-}
-
-static RC read_authorities(const char *ca_path, mbedtls_x509_crt *chain, const char **origin,
-                           struct status *why) {
+static RC read_authorities(const char *ca_path, const char *earlier_path, mbedtls_x509_crt *chain,
+                           struct ctl_sources *out, struct status *why) {
     char path[PATH_MAX];
+    struct stat info;
     if (ca_path != NULL) {
-        *origin = "of --chain-ca";
+        out->ca_origin = "of --chain-ca";
         return read_certificates(ctl_path(ca_path, path), chain, why);
     }
+    if (stat(earlier_path, &info) == 0 && !S_ISREG(info.st_mode)) {
+        return FAIL(why, INVALID, "chain-sources.pem is not a regular file");
+    }
     /* Replacing a source must not widen an earlier choice. */
-    *origin = "that the checkout already had";
-    const struct rc rc = read_certificates(CTL_SOURCES_CA_PATH, chain, why);
+    out->ca_origin = "that the build already had";
+    const struct rc rc = read_certificates(earlier_path, chain, why);
     if (rc.err != E_NOT_FOUND) {
         return rc;
     }
-    *origin = "of Amazon, DigiCert, GlobalSign, Google, Let's Encrypt, Sectigo and SSL.com";
-    return read_default_roots(chain, why);
+    *why = (struct status){ 0 };
+    out->ca_origin = "of Amazon, DigiCert, GlobalSign, Google, Let's Encrypt, Sectigo and SSL.com";
+    out->has_default_cas = true;
+    ENSURE(mbedtls_x509_crt_parse(chain, ctl_default_roots.ptr, ctl_default_roots.len + 1) == 0,
+           CRYPTO);
+    return OK;
 }
 
 static RC write_certificate(struct writer *pem, const mbedtls_x509_crt *crt) {
@@ -147,19 +145,14 @@ static RC write_certificate(struct writer *pem, const mbedtls_x509_crt *crt) {
     return OK;
 }
 
-RC ctl_sources_choose(const char *urls, const char *ca_path, struct ctl_sources *out,
-                      struct status *why) {
+RC ctl_sources_choose_cas(const char *ca_path, const char *earlier_path, struct ctl_sources *out,
+                          struct status *why) {
     static uint8_t bytes[SOURCES_CA_BYTES_MAX];
     struct writer pem = { bytes, 0, sizeof(bytes) };
     AUTO(mbedtls_x509_crt_free) mbedtls_x509_crt chain;
     mbedtls_x509_crt_init(&chain);
-    *out = (struct ctl_sources){ 0 };
-    TRY(sources_list_parse(urls, &out->list, why));
-    for (size_t i = 0; i < out->list.count; i++) {
-        TRY(judge_source(&out->list, i, why));
-    }
     TRY(mbed_init());
-    TRY(read_authorities(ca_path, &chain, &out->ca_origin, why));
+    TRY(read_authorities(ca_path, earlier_path, &chain, out, why));
     TRY(write_span(&pem, SPAN_LIT(HEADING)));
     for (const mbedtls_x509_crt *crt = &chain; crt != NULL; crt = crt->next) {
         out->ca_count++;
@@ -175,4 +168,15 @@ RC ctl_sources_choose(const char *urls, const char *ca_path, struct ctl_sources 
     }
     out->ca_pem = writer_span(&pem);
     return OK;
+}
+
+bool ctl_sources_save_cas(const struct ctl_sources *sources, const char *path) {
+    if (file_replace(path, sources->ca_pem).err != E_OK) {
+        ctl_complain("%s could not be written: %s. Correct that, and repeat this command.", path,
+                     strerror(errno));
+        return false;
+    }
+    ctl_warn("wrote the %zu CA certificate%s %s to %s.", sources->ca_count,
+             sources->ca_count == 1 ? "" : "s", sources->ca_origin, path);
+    return true;
 }

@@ -21,8 +21,8 @@ static const struct cli_option options[] = {
       "Three to five providers' HTTPS RPC servers, whose majority the nodes trust instead of "
       "Helios. Without a contract's address, FILE must exist, and only the sources change." },
     { "chain-ca", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(contracts.chain_ca), "a file",
-      "The sources' root certificates, in PEM. Default: those written earlier, or else those of "
-      "seven large public CAs." },
+      "The sources' root certificates, in PEM. Default: those written earlier, or else the "
+      "release's list of seven large public CAs." },
 };
 
 static const struct ctl_option_use init_options[] = {
@@ -69,7 +69,7 @@ static const struct ctl_command commands[] = {
         .operand_max = 1,
         .roles = CTL_ROLE_OPERATOR,
         .help = "Read the chain, write the file for --cluster, and put the trust roots into "
-                "./Dockerfile.",
+                "a configuration folder, or a fork's ./Dockerfile.",
         .example = "cluster init kms.cluster --rpc-url \"$RPC\" --kms-generations \"$CONTRACT\"",
         .options = init_options,
         .check = check_init,

@@ -351,6 +351,19 @@ static enum ctl_exit follow(struct run *run) {
 
 /* ---- upgrade --pin ---- */
 
+/* Returns a part of *rule, or NULL. Omits an entry that the pin implies, which custodians would have to review. */
+static const struct rotation_review *next_review(const struct ctl_survey *s,
+                                                 struct custody_rule *rule) {
+    const struct ctl_set holders = ctl_select(s, IS_MEMBER | HAS_SECRET, IS_GONE);
+    if (!ctl_agreed_rule(s, rule)) {
+        return NULL;
+    }
+    if (rule->review.last_entry <= s->at[ctl_set_first(&holders)].generation) {
+        rule->review.last_entry = 0;
+    }
+    return &rule->review;
+}
+
 static enum ctl_exit pin(const struct run *run) {
     const struct ctl_survey *s = &run->survey;
     const char *hash = s->is_head_old ? NULL : ctl_agreed_generation(s);
@@ -360,18 +373,36 @@ static enum ctl_exit pin(const struct run *run) {
     }
     if (hash == NULL) {
         ctl_complain(
-            "the Dockerfile was not changed. The generation to pin is not known until every node "
+            "nothing was pinned. The generation to pin is not known until every node "
             "responds, proves its code and uses the same confirmed generation, and no rotation is "
             "pending. Run `novakmsctl doctor`.");
         return CTL_OTHER;
     }
-    if (!ctl_build_pin(&s->contracts.kms_registry, hash, s->now_unix_s)) {
+    struct custody_rule rule = { 0 };
+    const struct ctl_build_pin next = { .folder = ctl_folder_find(run->o->cluster.path),
+                                        .cluster = &s->contracts,
+                                        .hash = hash,
+                                        .review = next_review(s, &rule),
+                                        .now_unix_s = s->now_unix_s };
+    if (!ctl_build_pin(&next)) {
         return CTL_OTHER;
     }
     printf("The build pins %s, which must be from a rotation that you ran, or generation 0's. "
-           "Review it with `git diff`, and commit it.\n",
-           hash);
+           "%s\n",
+           hash,
+           next.folder->exists ? "Build it with `tools/release/enclave --config`."
+                               : "Review it with `git diff`, and commit it.");
     return CTL_DONE;
+}
+
+/* A build needs no pin before the first rotation. */
+static void compare_folder(const struct run *run) {
+    const struct ctl_survey *s = &run->survey;
+    const char *hash = ctl_agreed_generation(s);
+    if (s->registry.is_app_registry) {
+        ctl_folder_compare(ctl_folder_find(run->o->cluster.path), &s->contracts,
+                           hash != NULL && strcmp(hash, s->secret_hash) != 0 ? hash : NULL);
+    }
 }
 
 /* ---- The command ---- */
@@ -432,6 +463,7 @@ enum ctl_exit ctl_doctor(const struct ctl_options *o, struct ctl_nodes *nodes) {
     if (o->doctor.pins) {
         return pin(run);
     }
+    compare_folder(run);
     return o->command->id == CTL_DOCTOR ? ctl_show_report(o, &run->survey, &run->report)
                                         : follow(run);
 }

@@ -88,7 +88,7 @@ static const char *check_upgrade(const struct ctl_options *o) {
         return "--stop-with asks before it shuts nodes down, so it needs a terminal, or --yes.";
     }
     if (given->pins && (given->add[0] != NULL || given->stop_with != NULL || o->json)) {
-        return "--pin only changes the Dockerfile, so leave out --add, --stop-with and --json.";
+        return "--pin only changes the build's files, so leave out --add, --stop-with and --json.";
     }
     return ctl_upgrade_version(o) != 0
                ? check_common(o)
@@ -122,7 +122,8 @@ static const struct cli_option options[] = {
       "On AppRegistry: after asking, run COMMAND with the URL of each node that is to be shut "
       "down." },
     { "pin", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.pins), "",
-      "Only write the newest generation and today's SNAPSHOT into ./Dockerfile." },
+      "Only write the newest generation and today's SNAPSHOT into the configuration folder, or a "
+      "fork's ./Dockerfile." },
     { "once", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.once), "",
       "Show the next step, and do not wait. --json implies this." },
 };

@@ -16,8 +16,8 @@ static const struct {
 } phrases[] = {
     /* Building and verifying */
     { "Then build and enroll the version on the platform, and send its commit to the custodians.",
-      "Then commit, build the image with `tools/release/enclave`, and send the commit to the "
-      "custodians.",
+      "Then build the image with `tools/release/enclave`, and send the configuration folder, or a "
+      "fork's commit, to the custodians.",
       START_THEM },
     { "build and enroll one", "build one with `tools/release/enclave`", NULL },
     { "enroll the result", "build the result with `tools/release/enclave`", NULL },
@@ -25,6 +25,8 @@ static const struct {
       "their own build prints (`tools/release/enclave` in a clone of upstream, as in "
       "docs/verify.md)",
       NULL },
+    { "the Dockerfile needs ARG NOVA_KMS_PINNED_GENERATION",
+      "the configuration needs PINNED_GENERATION_HASH", NULL },
     { "(it must be from a rotation",
       "(`upgrade VERSION --pin` writes it; it must be from a rotation", NULL },
     /* Starting */
