@@ -120,10 +120,13 @@ static bool wants_urgent_pull(const struct replica *r, const struct member *m, b
 
 /* Returns true while a change of the voter set is under way. */
 static bool step_voters(struct replica *r, const struct replica_now *now) {
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    const bool awaits_restore = replica_is_held(r, hold) && !replica_hold_is_takeover(hold);
     const struct voters_step step = { .now_ms = now->mono_ms,
                                       .unix_ms = now->unix_ms,
                                       .has_secret = r->has_secret,
                                       .in_service = r->in_service,
+                                      .awaits_restore = awaits_restore,
                                       .is_founder = r->is_founder };
     const struct voters_progress progress = voters_step(r->voters, &step);
     r->stats.durability_reset_count += progress.has_lost_quorum ? 1 : 0;

@@ -179,15 +179,19 @@ struct voters_progress voters_step(struct voters *v, const struct voters_step *s
     }
     /* A node that was alone while it awaited the restore has founded VOTER_SET_AMONG_LISTED. Under that
      * set, a listed instance that never joins would cost it the majority. */
-    const bool is_own_first = v->set.number == VOTER_SET_AMONG_LISTED && quorum_own_idx(v) == 0;
+    const bool is_among_listed = v->set.number == VOTER_SET_AMONG_LISTED;
+    const bool is_own_first =
+        is_among_listed && quorum_own_idx(v) == 0 && (ms->count == 0 || !has_taken_over(v));
     if (v->set.number == 0 || (v->is_recovered && is_own_first)) {
         found_first(v, step);
     } else if (is_lost(v)) {
         progress.has_lost_quorum = replace_lost(v);
     } else {
         v->lost_turn = 0; /* After a false alarm, a real loss needs new passes. */
-        progress.is_voting =
-            quorum_own_idx(v) < v->set.count && has_taken_over(v) && ballot_propose(v);
+        /* With a higher number, nodes without data would replace a survivor's set, and record no loss. */
+        const bool must_wait = is_among_listed && step->awaits_restore;
+        progress.is_voting = !must_wait && quorum_own_idx(v) < v->set.count && has_taken_over(v) &&
+                             ballot_propose(v);
     }
     v->is_recovered = false;
     note_pulled(v);

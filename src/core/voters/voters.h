@@ -53,6 +53,7 @@ struct voters_step {
     uint64_t unix_ms;
     bool has_secret;
     bool in_service;
+    bool awaits_restore;
     bool is_founder; /* This node generated the master secret. */
 };
 struct voters_progress {
