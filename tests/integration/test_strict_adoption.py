@@ -41,10 +41,6 @@ def sync(people: People, _: Step | None = None) -> None:
         assert json.loads(done.stdout).get("is_ready") and "forked" not in done.stdout, done
 
 
-def as_owner(people: People, command: str) -> str:
-    return people.develop(f"novakmsctl {command} --app-id 2" + OWNER)
-
-
 def make_history(people: People) -> str:
     """Returns the hash of the detached generation."""
     net = people.net
@@ -90,7 +86,7 @@ def keys(people: People) -> list[Any]:
     signers = [status(node)["node"]["statement_signers"] for node in running(people)]
     assert all(found == signers[0] for found in signers)
     assert tuple(map(int, signers[0])) == GENERATIONS
-    return [signers[0], *(json.loads(as_owner(people, f"public-key k{number} --json"))["public_key"]
+    return [signers[0], *(people.ctl(f"public-key k{number} --app-id 2 --signer 4={signers[0]['4']}")
                           for number in GENERATIONS)]
 
 
@@ -125,7 +121,8 @@ def test_release_0_5_adopts_strict_and_keeps_every_key(tmp_path: pathlib.Path) -
         create_app(people)
         detached = make_history(people)
         for number in GENERATIONS:
-            as_owner(people, f"key create k{number} --type p256 --public --generation {number}")
+            people.develop(f"novakmsctl key create k{number} --type p256 --public --app-id 2 "
+                           f"--generation {number}" + OWNER)
         expected, pin = keys(people), newest_hash(running(people)[0])
         people.take_backup()
 
@@ -137,7 +134,7 @@ def test_release_0_5_adopts_strict_and_keeps_every_key(tmp_path: pathlib.Path) -
         upgrade = people.upgrade_command(2) + " --nodes 3"
         people.attempt(upgrade + " --pin")
         verified = rule(net, 2)
-        assert verified == f"{pin},4,{detached}"
+        assert verified == f"{pin},0,{detached}"  # The pin is the last entry.
 
         people.nodes += net.add_nodes(version=2)
         people.register(upgrade, people.nodes[-1:])
