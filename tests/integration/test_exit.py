@@ -204,7 +204,7 @@ def test_a_hostile_backup_makes_no_kit(tmp_path: Path) -> None:
         assert "is damaged" in said and not re.search("[0-9a-f]{64}", said)
     # These fail even if the custodians take the hash from the file.
     foreign = good[:22] + record(FIRST, 8, b"key", b"value")[22:]
-    bodies = foreign, good[:-1], *(record(FIRST, INTERNAL + 7, key, b"\1") for key in (b"", b"ka", b"sa"))
+    bodies = foreign, good[:-1], *(record(FIRST, INTERNAL + 7, k, b"\1") for k in (b"", b"ka", b"sa"))
     for parts in [header, one, end], [header, two, one, end], *(backup_parts(FIRST, b) for b in bodies):
         assert "is damaged" in refusal(tmp_path, 7, *shares, *saved(tmp_path, parts))
 
@@ -266,9 +266,9 @@ def test_no_key_is_guessed(tmp_path: Path) -> None:
 
 
 def test_nothing_secret_is_written_unasked_and_no_file_is_replaced(tmp_path: Path) -> None:
-    for number, line in enumerate(["key users#ada", "derive disk", "secret token", "data", "mac tokens"]):
+    for line in "key users#ada", "derive disk", "secret token", "data", "mac tokens":
         assert SAMPLE.run(line, code=USAGE).stdout == ""
-        out = tmp_path / str(number)
+        out = tmp_path / line
         done = SAMPLE.run(line, "--json", "--out", out)
         assert out.stat().st_mode & 0o777 == 0o600
         assert out.read_text().strip() not in done.stdout + done.stderr + SAMPLE.run("").stdout

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A devnet with two applications and a rotation is destroyed with its chain. The custodians and one owner
-then follow docs/operators/exit.md without a network, and get what the nodes had returned."""
+"""A devnet with two applications and a rotation is destroyed with its chain. The custodians and one
+owner then follow docs/operators/exit.md without a network, and get what the nodes had returned."""
 import base64
 import json
 import os
@@ -193,7 +193,8 @@ def test_aws_key_ids_and_blobs(ended: Ended, version: int) -> None:
     kit.refuses(NOT_FOUND, "address --aws", uuid[:-1] + "01"[uuid[-1] == "0"])
     kit.refuses(USAGE, "address aws/secp256k1 --user", uuid)
     (ended.home / "blob").write_bytes(seen["blob"])
-    context, text = ("--encryption-context", json.dumps(CONTEXT)), base64.b64encode(seen["blob"]).decode()
+    context = "--encryption-context", json.dumps(CONTEXT)
+    text = base64.b64encode(seen["blob"]).decode()
     assert kit.get("decrypt", *context, "--file", ended.home / "blob") == "blob"
     assert kit.get("decrypt --aws", seen["cipher"], *context, stdin=text) == "blob"
     kit.refuses(USAGE, "decrypt", stdin=text)
@@ -201,4 +202,5 @@ def test_aws_key_ids_and_blobs(ended: Ended, version: int) -> None:
 
 
 def test_no_other_command_replaces_a_kit(ended: Ended, node: Node) -> None:
-    assert "is a kit" in ctl("derive", "disk", "--out", ended.kit.path, at=node, code=OTHER).stderr
+    ctl("put", "key", "value", at=node)
+    assert "is a kit" in ctl("get", "key", "--out", ended.kit.path, at=node, code=OTHER).stderr

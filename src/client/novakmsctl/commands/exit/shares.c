@@ -80,9 +80,9 @@ static void add_file(struct meeting *m, const char *path) {
         return;
     }
     struct share *share = add_share(m, path);
-    if (share != NULL &&
-        snprintf(text_path, sizeof(text_path), "%.*s.txt", (int)(suffix - path), path) < PATH_MAX &&
-        !ctl_share_file_read(text_path, &share->file, &why)) {
+    text_copy(path, text_path, sizeof(text_path)); /* It fits, because access has accepted it. */
+    memcpy(text_path + (suffix - path), ".txt", sizeof(".txt"));
+    if (share != NULL && !ctl_share_file_read(text_path, &share->file, &why)) {
         ctl_warn("warning: %s %s.", text_path, why.text);
     }
 }
