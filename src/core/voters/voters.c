@@ -79,6 +79,12 @@ static bool is_first_of_all(const struct voters *v, bool may_be_mixed) {
     return is_first;
 }
 
+/* Returns true if nodes without data have founded the set. They know no earlier number, so they must not count on from
+ * theirs: it could overtake a survivor's, and hide the loss. */
+static bool is_placeholder(const struct voters *v, const struct voters_step *step) {
+    return v->set.number == VOTER_SET_AMONG_LISTED && step->awaits_restore;
+}
+
 static void found_first(struct voters *v, const struct voters_step *step) {
     if (v->is_recovered) {
         found(v, FOUNDED_AFTER_ALL(step->unix_ms));
@@ -121,7 +127,7 @@ static bool is_lost(const struct voters *v) {
 
 /* So many voters are gone that a write may have existed only on them. One remaining voter collects
  * the data of the others and founds a new set. Returns true if this call has founded it. */
-static bool replace_lost(struct voters *v) {
+static bool replace_lost(struct voters *v, const struct voters_step *step) {
     const struct voter_set *set = &v->set;
     if (v->lost_turn == 0) {
         ballot_announce(v);
@@ -134,7 +140,8 @@ static bool replace_lost(struct voters *v) {
     if (!is_first || !has_remaining_data(v, is_any_left)) {
         return false;
     }
-    found(v, FOUNDED_AFTER(set->number));
+    found(v,
+          is_placeholder(v, step) ? FOUNDED_AFTER_ALL(step->unix_ms) : FOUNDED_AFTER(set->number));
     return true;
 }
 
@@ -179,19 +186,16 @@ struct voters_progress voters_step(struct voters *v, const struct voters_step *s
     }
     /* A node that was alone while it awaited the restore has founded VOTER_SET_AMONG_LISTED. Under that
      * set, a listed instance that never joins would cost it the majority. */
-    const bool is_among_listed = v->set.number == VOTER_SET_AMONG_LISTED;
-    const bool is_own_first =
-        is_among_listed && quorum_own_idx(v) == 0 && (ms->count == 0 || !has_taken_over(v));
+    const bool is_own_first = v->set.number == VOTER_SET_AMONG_LISTED && quorum_own_idx(v) == 0 &&
+                              (ms->count == 0 || !has_taken_over(v));
     if (v->set.number == 0 || (v->is_recovered && is_own_first)) {
         found_first(v, step);
     } else if (is_lost(v)) {
-        progress.has_lost_quorum = replace_lost(v);
+        progress.has_lost_quorum = replace_lost(v, step);
     } else {
         v->lost_turn = 0; /* After a false alarm, a real loss needs new passes. */
-        /* With a higher number, nodes without data would replace a survivor's set, and record no loss. */
-        const bool must_wait = is_among_listed && step->awaits_restore;
-        progress.is_voting = !must_wait && quorum_own_idx(v) < v->set.count && has_taken_over(v) &&
-                             ballot_propose(v);
+        progress.is_voting = !is_placeholder(v, step) && quorum_own_idx(v) < v->set.count &&
+                             has_taken_over(v) && ballot_propose(v);
     }
     v->is_recovered = false;
     note_pulled(v);
