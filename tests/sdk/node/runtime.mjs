@@ -114,13 +114,23 @@ test("a program for 0.3.0 keeps working, and is warned of undefined values once"
       kms[field] = "of a subclass";
     assert.deepEqual(await new Proxy(kms, {}).derive("p"), key);
     await kms.createKey("runtime", "xaes-256-gcm");
-    const options = { user: undefined, associatedData: undefined };
+    const options = { associatedData: undefined };
     const ciphertext = await kms.encrypt("runtime", "text", options);
     for (const given of [options, {}])
       assert.equal(`${await kms.decrypt("runtime", ciphertext, given)}`, "text");
-    await assert.rejects(kms.computeMac("runtime", "", { user: undefined }), /user: must/);
   });
-  assert.deepEqual(warnings.match(/\w+(?= is undefined)/g), ["user", "associatedData"]);
+  assert.deepEqual(warnings.match(/\w+(?= is undefined)/g), ["associatedData"]);
+});
+
+test("a missing user id never selects the shared key", async () => {
+  const kms = new Client({ timeoutMs });
+  const { verifyStatement } = await import("novakms/statement");
+  for (const user of [undefined, null, ""]) {
+    for (const call of ["encrypt", "decrypt", "sign", "computeMac"])
+      await assert.rejects(kms[call]("runtime", Buffer.alloc(32), { user }), /user: must/);
+    await assert.rejects(kms.getPublicKey("runtime", { user }), /user: must/);
+    assert.throws(() => verifyStatement("{}", { name: "runtime", appId: 7, user }), /user: must/);
+  }
 });
 
 test("an integer is associated data, and a promise is named", async () => {

@@ -48,7 +48,7 @@ export interface WalletOptions extends SignerOptions {
 }
 
 export interface UserOptions extends CallOptions {
-  /** Use this user's child of the key. After connect(), it is an error if it is undefined. */
+  /** Use this user's child of the key. It is an error if it is present but undefined. */
   user?: UserId;
 }
 
@@ -144,11 +144,6 @@ function associatedDataOf(options: CipherOptions): Uint8Array {
   return bytes("associatedData", isInteger ? `${data}` : (data as Data));
 }
 
-/** Refuses an undefined user on any client, in the calls that release 0.3.0 lacks. */
-function checkUser(name: string, options: UserOptions): void {
-  if ("user" in options && options.user === undefined) userKey(name, options.user);
-}
-
 function cipherEntry(item: CipherItem) {
   const entry = typeof item === "string" || isUint8Array(item) ? { data: item } : item;
   refusePromise("items", item);
@@ -157,13 +152,8 @@ function cipherEntry(item: CipherItem) {
 }
 
 function keyName(channel: Channel, name: string, options: UserOptions = {}): string {
-  if ("user" in options) {
-    if (channel.hasApp || options.user !== undefined) return userKey(name, options.user);
-    // Programs for 0.3.0, which had neither connect() nor this option, may pass it.
-    warnOnce(
-      "user is undefined, so the call uses the shared key, not a user's. Pass an id, or omit the option",
-    );
-  }
+  // An undefined id is refused, or all users without an id would share one key.
+  if ("user" in options) return userKey(name, options.user);
   if (channel.hasApp && typeof name === "string" && /^[^#]*@/.test(name))
     refuse(
       "name: has an @, which would select another key. Pass a user's id to wallet(), or as `user`",
@@ -190,7 +180,6 @@ async function macOf(
   version: number,
   options: UserOptions,
 ) {
-  checkUser(name, options);
   const request = {
     name: keyName(channel, name, options),
     version,
@@ -374,7 +363,6 @@ export class KeyClient {
     options: SchnorrOptions & UserOptions = {},
   ): Promise<keys.SchnorrSignature> {
     checkOptions(options, "user", "version", "taproot", "scriptRoot");
-    checkUser(name, options);
     const request = Object.assign(
       versionFields(this.channel, name, options),
       tweakFields(options),
@@ -399,7 +387,6 @@ export class KeyClient {
     options: SchnorrKeyOptions & UserOptions = {},
   ): Promise<keys.SchnorrKey> {
     checkOptions(options, "user", "version", "taproot", "scriptRoot", "network");
-    checkUser(name, options);
     const { network = "mainnet" } = options;
     const request = {
       ...versionFields(this.channel, name, options),
@@ -457,7 +444,6 @@ export class KeyClient {
     options: VerifyMacOptions = {},
   ): Promise<void> {
     checkOptions(options, "user", "version");
-    checkUser(name, options);
     refusePromise("mac", mac);
     if (!isUint8Array(mac)) refuse("mac: must be a Uint8Array; decode hex or base64 first");
     const request = Object.assign(versionFields(this.channel, name, options), {

@@ -77,11 +77,7 @@ export function verifyStatement(statement: Data, expected: Expected | ExpectedOf
   const { app, user, signer, version = 0 }: Partial<ExpectedOfApp> = expected;
   const file = app === undefined ? undefined : new AppFile(bytes("app", app));
   const appId = uint64("appId", expected.appId ?? file?.appId());
-  const name = user === undefined ? checkedName(expected.name) : userKey(expected.name, user);
-  if (user === undefined && "user" in expected)
-    warnOnce(
-      "user is undefined, so the statement must be for the shared key. Pass an id, or omit the option",
-    );
+  const name = "user" in expected ? userKey(expected.name, user) : checkedName(expected.name);
   const key = parse(bytes("statement", statement));
   const pinned =
     file && signer === undefined ? file.signer(key.generation) : pinOf(signer, key.generation);
