@@ -13,6 +13,7 @@ import pytest
 
 from harness import DEADLINE_S, ROOT, eventually
 from devnet_chain import ADMIN, ADMIN_KEY, CONTRACTS, PROGRAMS, Chain
+from rpc_provider import Json, provide
 from wallets import keccak256
 
 FACTORY = "0x4e59b44847b379578588920cA78FbF26c0B4956C"
@@ -101,6 +102,31 @@ def test_it_succeeds_if_somebody_else_sends_its_transaction_first(chain: Chain) 
     assert {r["from"]: r["status"] for r in receipts} == {OTHER.lower(): "0x1", ADMIN.lower(): "0x0"}
     addresses = printed(finish(child))
     assert (addresses["AppRegistry"], addresses["Operator"]) == (address, OWNER.lower())
+
+
+def test_a_receipt_may_arrive_before_its_block(chain: Chain) -> None:
+    lagging: set[str] = set()  # The next call of each method reaches a backend without the block.
+
+    def lag(call: Json, response: Json) -> None:
+        if call["method"] == "eth_getTransactionReceipt":
+            lagging.update(["eth_getCode", "eth_call"])
+        elif call["method"] in lagging:
+            lagging.remove(call["method"])
+            response["result"] = "0x"
+
+    with provide(chain.url) as provider:
+        provider.rule = lag
+        output = finish(start(chain, RPC_URL=provider.url))
+    assert printed(output)["Operator"] == OWNER.lower() and "test network" not in output
+
+
+def test_a_test_network_draws_a_warning(chain: Chain) -> None:
+    def base_sepolia(call: Json, response: Json) -> None:
+        response["result"] = hex(84532) if call["method"] == "eth_chainId" else "0x"
+
+    with provide(chain.url) as provider:
+        provider.rule = base_sepolia
+        assert "is a test network" in finish(start(chain, RPC_URL=provider.url), succeeds=False)
 
 
 @pytest.mark.parametrize("variables, message", [

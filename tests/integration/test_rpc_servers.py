@@ -2,51 +2,19 @@
 """novakmsctl behind RPC servers that fail, lag, are slow or report a halt."""
 from __future__ import annotations
 
-import http.server
 import json
 import pathlib
 import re
 import threading
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator
 
 import pytest
 
-from chain import post
 from devnet_custody import other_host
+from rpc_provider import Json, Provider, Rule, provide
 from test_approval import World
 from test_cluster_file import FileUser
 from users import small_world
-
-Json = dict[str, Any]
-Rule = Callable[[Json, Json], "int | None"]  # Edits a call's response, or returns an HTTP status.
-
-
-class Provider(http.server.ThreadingHTTPServer):
-    def __init__(self, upstream: str) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.upstream, self.url = upstream, f"http://127.0.0.1:{self.server_port}/v2/FIRST"
-        self.rule: Rule = lambda call, response: None
-        self.paths: set[str] = set()
-
-    def handle_error(self, *_: object) -> None:
-        """A client may have given up."""
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    server: Provider
-
-    def do_POST(self) -> None:
-        self.server.paths.add(self.path)
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        calls = request if isinstance(request, list) else [request]
-        responses = [post(self.server.upstream, call) for call in calls]
-        self.send_response(max(self.server.rule(*pair) or 200 for pair in zip(calls, responses)))
-        self.end_headers()
-        self.wfile.write(json.dumps(responses if calls is request else responses[0]).encode())
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 def limited(call: Json, _: Json) -> int:
@@ -76,10 +44,8 @@ def user(world: World, tmp_path: pathlib.Path) -> FileUser:
 
 @pytest.fixture
 def provider(user: FileUser) -> Iterator[Provider]:
-    with Provider(user.rpc[1]) as server:
-        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+    with provide(user.rpc[1]) as server:
         yield server
-        server.shutdown()
 
 
 @pytest.mark.parametrize("rule", [limited, behind, other_chain])
