@@ -355,7 +355,10 @@ def test_a_grant_from_its_absence_to_its_removal(enclave: Enclave) -> None:
     enclave.create_app(is_served=False).proxies()
     agent = enclave.start("--", "sh", "-c", "echo started; cat")
     line = noted(agent, r"\d+", "has no grant for this image")
-    assert enclave.nsm.pcrs[0].hex()[:12] in line and line.endswith("novakmsctl app allow pcrs.json")
+    assert enclave.nsm.pcrs[0].hex()[:12] in line
+    registry = enclave.net.state["nova_app_registry"].lower()
+    app = f"--app-id {enclave.app_id} --registry {registry} --chain-id 84532"
+    assert line.endswith("novakmsctl app allow pcrs.json " + app)
     await_state("the application gets the cause",
                 lambda: failure(agent, "WhoAmI") == (CODE.PERMISSION_DENIED, line))
     assert not agent.is_serving()
@@ -373,14 +376,15 @@ def test_a_grant_from_its_absence_to_its_removal(enclave: Enclave) -> None:
 
     enclave.net.platform("removeGrant(uint256,bytes32)", enclave.app_id, grant)
     await_state("the removal is reported", is_refused)
-    assert noted(agent, r"\d+", "has removed the grant").endswith("novakmsctl app grants")
+    assert noted(agent, r"\d+", "has removed the grant").endswith("novakmsctl app grants " + app)
 
 
 def test_another_role_works_once_it_is_allowed(allowed: Enclave) -> None:
     allowed.nsm.pcrs[3] = pcr3_of(OTHER_ROLE)
     allowed.proxies()
     agent = allowed.start()
-    assert noted(agent, r"\d+", "another IAM role").endswith("app allow pcrs.json --role ARN")
+    line = noted(agent, r"\d+", "another IAM role")
+    assert f"app allow pcrs.json --app-id {allowed.app_id} " in line and line.endswith(" --role ARN")
     allowed.allow(OTHER_ROLE)
     await_signature(agent)
 

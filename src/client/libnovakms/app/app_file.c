@@ -2,6 +2,7 @@
 /* Reads the application file (app_file.h), which has the syntax of a .env file. */
 #include "libnovakms/app/app_file.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -346,4 +347,13 @@ void app_file_unbind(struct app_file *file) {
         file->keys[i].run_count = 1;
         file->keys[i].runs[0].generation = 0;
     }
+}
+
+const char *app_file_options(const struct app_file *file,
+                             char text[static APP_FILE_OPTIONS_BYTES]) {
+    char registry[WALLET_TEXT_BYTES];
+    (void)snprintf(text, APP_FILE_OPTIONS_BYTES,
+                   "--app-id %" PRIu64 " --registry %.42s --chain-id %" PRIu64, file->app_id,
+                   wallet_format(&file->app_registry, registry), file->chain_id);
+    return text;
 }

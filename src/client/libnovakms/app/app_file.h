@@ -95,3 +95,8 @@ bool app_hosts_parse(struct span value, struct app_hosts *out);
 /* Write such a value in single quotes, and return text. Return NULL if the entry is absent. */
 const char *app_nodes_format(const struct app_nodes *nodes, char text[static APP_LIST_TEXT_BYTES]);
 const char *app_hosts_format(const struct app_hosts *hosts, char text[static APP_LIST_TEXT_BYTES]);
+
+#define APP_FILE_OPTIONS_BYTES 128
+/* Writes the options of novakmsctl that keep an advised command from acting on another deployment, and returns text.
+ * Ids repeat across clusters, and a registry's address across chains. */
+const char *app_file_options(const struct app_file *file, char text[static APP_FILE_OPTIONS_BYTES]);
