@@ -2,6 +2,7 @@
 /* Prints transactions, and writes them for a Safe's Transaction Builder (transaction.h). */
 #include "novakmsctl/signing/transaction.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "crypto/eth.h"
+#include "novakmsctl/common/keep.h"
 #include "novakmsctl/common/output.h"
 
 #define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
@@ -283,34 +285,73 @@ static json_t *batch_json(const struct ctl_transaction *txs, size_t count) {
     return json_incref(batch);
 }
 
-enum content { NO_CONTENT, TRANSACTIONS, OTHER_CONTENT };
+/* ---- The batch's file ---- */
 
-/* An empty file or batch, a pipe and a device have no content that could be lost. */
-static enum content content_of(const char *option) {
-    char buffer[PATH_MAX];
-    const char *path = ctl_path(option, buffer);
+/* Owned until the process exits. A guide replaces its own steps without a copy. */
+static json_t *last_written;
+
+/* Returns a borrowed text, which is empty if the batch lacks the member. */
+static const char *meta_of(const json_t *batch, const char *name) {
+    const char *text = json_string_value(json_object_get(json_object_get(batch, "meta"), name));
+    return text == NULL ? "" : text;
+}
+
+static bool is_empty(const json_t *batch) {
+    return json_array_size(json_object_get(batch, "transactions")) == 0;
+}
+
+static bool has_same_effect(const json_t *a, const json_t *b) {
+    return json_equal(json_object_get(a, "transactions"), json_object_get(b, "transactions")) &&
+           json_equal(json_object_get(a, "chainId"), json_object_get(b, "chainId"));
+}
+
+/* The caller owns *out. It stays NULL for an empty file, a pipe or a device, which have nothing to lose. */
+static enum ctl_exit read_earlier(const char *path, json_t **out) {
     struct stat file;
     if (stat(path, &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) {
-        return NO_CONTENT;
+        return CTL_DONE;
     }
-    json_auto_t *batch = json_load_file(path, 0, NULL);
-    const char *name = json_string_value(json_object_get(json_object_get(batch, "meta"), "name"));
-    if (name == NULL || strcmp(name, BATCH_NAME) != 0) {
-        return OTHER_CONTENT;
+    *out = json_load_file(path, 0, NULL);
+    if (strcmp(meta_of(*out, "name"), BATCH_NAME) != 0) {
+        ctl_complain("%s is not an earlier batch, so it is not replaced; give --safe-file another "
+                     "name.",
+                     path);
+        return CTL_OTHER;
     }
-    return json_array_size(json_object_get(batch, "transactions")) > 0 ? TRANSACTIONS : NO_CONTENT;
+    return CTL_DONE;
+}
+
+/* The file does not show whether the Safe has executed it. So refusing would stop every second command, and appending
+ * could repeat a transaction. */
+static enum ctl_exit keep_earlier(const char *path, const json_t *earlier, const json_t *batch) {
+    char kept[PATH_MAX];
+    if (is_empty(earlier) || has_same_effect(earlier, batch) ||
+        has_same_effect(earlier, last_written)) {
+        return CTL_DONE;
+    }
+    if (ctl_keep_copy(path, kept).err != E_OK) {
+        ctl_complain("%s has an earlier batch, which could not be copied: %s. Give --safe-file "
+                     "another name.",
+                     path, strerror(errno));
+        return CTL_OTHER;
+    }
+    ctl_warn("warning: this replaces the earlier batch in %s, which is kept as %s. If the Safe has "
+             "not executed it, repeat its command with another --safe-file, which gets what is "
+             "still due. It was: %s",
+             path, kept, meta_of(earlier, "description"));
+    return CTL_DONE;
 }
 
 enum ctl_exit ctl_transactions_write(const struct ctl_options *o, const struct ctl_transaction *txs,
                                      size_t count) {
-    const enum content content = o->safe_file == NULL ? NO_CONTENT : content_of(o->safe_file);
-    if (content == OTHER_CONTENT) {
-        ctl_complain("%s is not an earlier batch, so it is not replaced; give --safe-file another "
-                     "name.",
-                     o->safe_file);
-        return CTL_OTHER;
+    char buffer[PATH_MAX];
+    json_auto_t *earlier = NULL;
+    if (o->safe_file == NULL) {
+        return CTL_DONE;
     }
-    if (o->safe_file == NULL || (count == 0 && content == NO_CONTENT)) {
+    const char *path = ctl_path(o->safe_file, buffer);
+    CTL_TRY(read_earlier(path, &earlier));
+    if (count == 0 && is_empty(earlier)) {
         return CTL_DONE;
     }
     for (size_t i = 1; i < count; i++) {
@@ -321,12 +362,15 @@ enum ctl_exit ctl_transactions_write(const struct ctl_options *o, const struct c
         }
     }
     json_auto_t *batch = batch_json(txs, count);
-    const enum ctl_exit code = ctl_json_write_file(o, o->safe_file, batch);
-    if (code == CTL_DONE && count == 0) {
-        ctl_warn("no transaction is due, so %s is now an empty batch.", o->safe_file);
-    } else if (code == CTL_DONE) {
+    CTL_TRY(keep_earlier(path, earlier, batch));
+    CTL_TRY(ctl_json_write_file(o, o->safe_file, batch));
+    json_decref(last_written);
+    last_written = json_incref(batch);
+    if (count == 0) {
+        ctl_warn("this command offers no transaction, so %s is now an empty batch.", o->safe_file);
+    } else {
         ctl_warn("wrote %zu transaction%s to %s; load it into the Safe's Transaction Builder.",
                  count, count == 1 ? "" : "s", o->safe_file);
     }
-    return code;
+    return CTL_DONE;
 }

@@ -58,7 +58,8 @@ void ctl_transaction_print(FILE *out, const struct ctl_transaction *tx);
 json_t *ctl_transaction_json(const struct ctl_transaction *tx);
 /* Writes the transactions to --safe-file, which the command lists as { .name = "safe-file" }, and says so on
  * stderr. Does nothing without that option. A Safe executes them all or none, so they need one sender and one
- * chain. A count of 0 empties an earlier batch at that path, so that nobody sends what is no longer due. Any other
- * file with content is refused. Prints any error. */
+ * chain. A count of 0 empties an earlier batch at that path, so that nobody sends what is no longer due. If another
+ * command has left other transactions there, they are first copied (keep.h), with a warning. Any other file with
+ * content is refused. Prints any error. */
 enum ctl_exit ctl_transactions_write(const struct ctl_options *o, const struct ctl_transaction *txs,
                                      size_t count);
