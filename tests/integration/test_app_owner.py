@@ -10,6 +10,7 @@ import pathlib
 import re
 import shlex
 import struct
+import time
 import zlib
 from collections.abc import Iterator
 from typing import Any
@@ -17,9 +18,10 @@ from typing import Any
 import pytest
 
 from scenario import Done, await_serving, await_state, ctl, members, plain_devnet, run, shell
-from devnet_chain import ADMIN_KEY, PROGRAMS, Chain
+from devnet_chain import ADMIN, ADMIN_KEY, PROGRAMS, Chain
 from devnet_plain import PlainDevnet
 from harness import plain_environment, program
+from rpc_provider import Json, provide
 from wallets import keccak256
 
 ROLE = "arn:aws:iam::123456789012:role/team/wallet"
@@ -187,7 +189,7 @@ def test_grants_show_which_code_has_had_or_will_have_access(net: PlainDevnet, al
     alice.send(cancel)
     skip_time(net, 2 * DAY_S)
     later = alice.type(removal)
-    assert later.stderr == ""
+    assert "warning" not in later.stderr
     alice.send(later)
     assert is_idle(alice.type(removal))
 
@@ -218,7 +220,8 @@ def test_only_the_operator_uses_the_cluster_files_server(alice: Person) -> None:
     named = "--app-id", str(app)
     for words in (["create", "--owner", alice.address], ["init", "--new", *named], ["pin", *named],
                   ["check"], ["allow", "pcrs.json", "--role", ROLE, *named], ["grants", *named],
-                  ["revoke", "1", *named], ["delay", "0", *named], ["transfer", "none", *named]):
+                  ["revoke", "1", *named], ["delay", "0", *named], ["transfer", "none", *named],
+                  ["registrar", "none"]):
         refused = alice.app(*words, code=2)
         assert "--rpc-url URL or NOVAKMS_RPC_URL" in refused.stderr and refused.stdout == ""
     assert is_idle(alice.app("transfer", "none", *named, "--rpc-url", alice.url))
@@ -398,13 +401,71 @@ def test_bad_input_prints_no_transaction(alice: Person) -> None:
 
 def test_a_sender_that_changes_nothing_is_no_success(alice: Person, bob: Person) -> None:
     app = alice.create()
-    done = alice.app("delay", "1d", "--app-id", app, *bob.sender, code=1)
+    done = alice.app("delay", "1d", "--app-id", app, *bob.sender, code=7)
     assert "failed with exit status" in done.stderr and f"owner, {alice.address}, can" in done.stderr
-    done = alice.app("serve", app, *alice.sender, code=1)
+    done = alice.app("serve", app, *alice.sender, code=7)
     assert f"operator, {alice.net.safe.address}, can send" in done.stderr and "ask them" in done.stderr
     assert "ask the operator" in alice.app("serve", app).stdout
     done = alice.app("create", "--owner", alice.address, *bob.sender, "--timeout", "5s", code=None)
     assert done.returncode in (5, 7) and "id is" not in done.stdout  # 5: a read took over 5 s.
+
+
+def test_the_chain_decides_whether_a_sender_has_sent(alice: Person) -> None:
+    delay = "delay", "1d", "--app-id", alice.create(), "--send-with"
+    assert "can send" not in alice.app(*delay, "./absent", code=1).stderr
+    (alice.home / "send").write_text(alice.sender[1] + ' "$@"; exit 1')
+    assert alice.json(*delay, "sh send")["is_sent"]
+
+
+def test_an_old_block_proves_no_state(net: PlainDevnet, alice: Person) -> None:
+    def behind(call: Json, response: Json) -> None:
+        if call["method"] == "eth_getBlockByNumber":
+            response["result"]["timestamp"] = hex(int(time.time()) - 60)
+
+    app = alice.create()
+    alice.send(alice.allow(app, b"code"))
+    with provide(alice.url) as provider:
+        provider.rule, alice.env["NOVAKMS_RPC_URL"] = behind, provider.url
+        done = alice.revoke(1, "--app-id", app, "--safe-file", "batch.json")
+        assert "cast send" in done.stdout and "later changes are missing" in done.stderr
+        batch = (alice.home / "batch.json").read_text()
+        own = "transfer none", "delay 0", "revoke 2", f"allow pcrs.json --role {ROLE}"
+        for line in (*(f"{line} --app-id {app}" for line in own), f"suspend {app}", "serve 999",
+                     "registrar none", f"create --owner {alice.address}"):
+            done = alice.app(*line.split(), "--safe-file", "batch.json", code=5)
+            assert "present state is unknown" in done.stderr and done.stdout == ""
+    assert (alice.home / "batch.json").read_text() == batch
+
+
+def test_a_measurement_names_all_grants_of_its_image(alice: Person) -> None:
+    app = alice.create()
+    alice.send(alice.allow(app, b"faulty", "--role", ROLE, "--role", OTHER_ROLE))
+    alice.send(alice.allow(app, b"fixed"))
+    alice.send(alice.revoke(measurement_of(b"faulty"), "--app-id", app))
+    assert alice.states(app) == ["removed", "removed", "active"]
+    assert is_idle(alice.revoke(measurement_of(b"faulty"), "--app-id", app))
+
+
+def test_no_pending_batch_is_lost(alice: Person) -> None:
+    app, file = alice.create(), alice.home / "batch.json"
+    alice.send(alice.allow(app, b"faulty"))
+    for line in (f"app delay 1d --app-id {app}", f"app delay 0 --app-id {app}",
+                 "recover --once"):
+        for _ in range(2):
+            assert "earlier" not in alice.revoke(1, "--app-id", app, "--safe-file", file).stderr
+        removal = file.read_text()
+        said = alice.type(f"novakmsctl {line} --safe-file batch.json", code=None).stderr
+        kept, = re.findall(r"kept as (\S+)\. .* Remove grant 1 ", said)
+        assert (alice.home / kept).read_text() == removal != file.read_text()
+        file.unlink()
+
+
+def test_the_safe_appoints_and_dismisses_a_registrar(net: PlainDevnet, alice: Person) -> None:
+    for account, word in (alice.address, alice.address), ("none", "0x0"):
+        alice.app("registrar", account, "--safe-file", account)
+        net.safe.execute_batch(alice.home / account)
+        assert int(net.chain.call(net.state["nova_app_registry"], "registrar()")[0], 16) == int(word, 16)
+        assert is_idle(alice.app("registrar", account))
 
 
 def test_a_transaction_that_would_fail_is_not_printed(net: PlainDevnet, alice: Person) -> None:
@@ -504,7 +565,8 @@ def test_each_command_prints_the_next(cluster: PlainDevnet, tmp_path: pathlib.Pa
              f"--chain-id {shown['chain_id']}"
     for line in secret, direct:
         assert "--app FILE" in alice.type(line % f"set THIRD value {app}", code=2).stderr
-    assert re.findall(r"^\w+", alice.type(secret % f"list {app}").stdout, re.M) == ["FIRST"]
+    listed = alice.type(secret % f"list {app} --signer 0={shown['signer']}")
+    assert re.findall(r"^\w+", listed.stdout, re.M) == ["FIRST"]
 
     file.write_text(genuine + "# A comment.\n")
     alice.type('novakmsctl app pin --origin kms.origin --measurement "$MEASUREMENT" '
@@ -539,8 +601,76 @@ def test_no_foreign_application_is_adopted(cluster: PlainDevnet, tmp_path: pathl
     before = (alice.home / "novakms.app").read_text()
     (alice.home / "app.eif").write_bytes(IMAGE)
     assert "has no hosts" in alice.app("allow", "app.eif", "--role", ROLE, code=2).stderr
+    assert "no enclave can start" in alice.app("check", "--strict", code=1).stdout
     pin = init.replace("init --new", "pin")
     assert "has added grant 1" in alice.type(pin, code=4).stderr
     assert (alice.home / "novakms.app").read_text() == before and "format=1\n" in before
     alice.type(f"{pin} --trust-owner {mallory.address}")
     assert alice.json("show")["roles"] == [ROLE]
+    assert "another account" not in alice.app("check", code=1).stdout
+
+
+def deployed(cluster: PlainDevnet, person: Person) -> tuple[int, str]:
+    """Binds novakms.app to a new application. Returns its id, and the command."""
+    created = person.app("create", "--owner", person.address, *person.sender)
+    init = printed_command(created, "init")
+    assert f"cluster's owner is {ADMIN.lower()}, a single key" in person.type(init).stdout
+    app = person.json("show")["app_id"]
+    cluster.platform("setAppServed(uint256,bool)", app, "true")
+    return app, init
+
+
+def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path) -> None:
+    def problems(*words: str) -> str:
+        return " ".join(found["message"] for found in alice.json("check", *words, code=1)["problems"])
+
+    alice, mallory = developer(cluster, tmp_path / "alice"), Person(cluster, tmp_path / "mallory")
+    app, init = deployed(cluster, alice)
+    (alice.home / "app.eif").write_bytes(IMAGE)
+    alice.app("allow", "app.eif", *alice.sender)
+    alice.app("check", "--strict", "app.eif")
+
+    alice.send(mallory.allow(app, b"foreign", "--any-host"))
+    assert "grant 2 is for other hosts" in problems()
+    alice.send(alice.revoke(2))
+    assert "the removed grant 2 " in problems()
+    assert "grant 2 is for other hosts" in alice.type(init.replace("init --new", "pin")).stderr
+    alice.app("key", "add", "later", "--type", "age")  # An edit keeps the note.
+    alice.app("check")
+
+    alice.app("delay", "2d", *alice.sender)
+    alice.send(mallory.allow(app, b"foreign"))
+    assert measurement_of(b"foreign") in alice.app("check").stderr
+    assert "grant 3 is for none of the named images" in problems("app.eif")
+    alice.send(alice.app("transfer", mallory.address))
+    assert f"offered to {mallory.address}" in problems("--owner", alice.address)
+    mallory.send(alice.app("transfer", mallory.address, "--trust-owner", alice.address))
+    assert f"belongs to {mallory.address}" in problems()
+    no_node = alice.app("check", "--measurement", measurement_of(b"no node"), code=None)
+    assert no_node.returncode != 0 and f"belongs to {mallory.address}" in no_node.stderr
+
+    file = alice.home / "novakms.app"
+    note, = re.findall("#novakms-owner: .*\n", file.read_text())
+    file.write_text(file.read_text() + note)
+    assert "repeated note" in alice.app("check", code=2).stderr
+    file.write_text(file.read_text().replace(note, ""))  # As 0.5.0 wrote it.
+    assert "has changed owners" in problems()
+
+
+def test_nothing_for_staging_changes_production(cluster: PlainDevnet, tmp_path: pathlib.Path) -> None:
+    alice = developer(cluster, tmp_path / "alice")
+    production, init = deployed(cluster, alice)
+    staging, before = alice.create(), (alice.home / "novakms.app").read_text()
+    alice.type(init.replace(f"--app-id {production}", f"--app staging.app --app-id {staging}"))
+    (alice.home / "pcrs.json").write_text(TEXT)
+    for line in ("allow pcrs.json", "revoke 1", "delay 1d", "transfer none", "pin",
+                 "key add k --type age"):
+        refused = alice.app(*line.split(), code=2)
+        assert "staging.app" in refused.stderr and refused.stdout == ""
+    advice = "allow", "pcrs.json", "--app-id", staging, "--registry", cluster.state["nova_app_registry"]
+    alice.app(*advice, "--chain-id", 8453, code=2)
+    done = alice.app(*advice, "--chain-id", 84532, *alice.sender)  # As the enclave's log has it.
+    assert "staging.app" in done.stderr and f"application {staging}" in done.stderr
+    assert (alice.states(production), alice.states(staging)) == ([], ["active"])
+    assert "staging.app" in alice.app("key", "add", "k", "--type", "age", "--app", "staging.app").stderr
+    assert (alice.home / "novakms.app").read_text() == before

@@ -33,7 +33,8 @@ OPTIONS = {
     "app init": f"{NODES} {ORIGIN} {HOSTS} app app-id signer new like from kdf generation current",
     "app pin": f"{NODES} {ORIGIN} {HOSTS} app app-id signer",
     "app show": "app",
-    "app check": f"{CALLER} {SIGNING} app like strict owner permission issued",
+    "app check": f"{CALLER} {SIGNING} app like strict owner permission issued role trust-owner "
+                 "losses-before",
     "app create": f"{SENDING} owner delay",
     "app allow": f"{SENDING} app app-id role any-host pcr trust-owner",
     "app grants": f"{CLUSTER} rpc-url app app-id role",
@@ -42,6 +43,7 @@ OPTIONS = {
     "app transfer": f"{SENDING} app app-id trust-owner",
     "app serve": SENDING,
     "app suspend": SENDING,
+    "app registrar": SENDING,
     "app key add": "app type per-user public",
     "app key rotate": "app",
     "app key activate": "app version",

@@ -36,6 +36,7 @@ ARGUMENTS = {
     "app key sync": "--like novakms.app",
     "app create": f"--owner 0x{'12' * 20}", "app allow": "app.eif", "app grants": "", "app revoke": "1",
     "app delay": "1d", "app transfer": "none", "app serve": "2", "app suspend": "2",
+    "app registrar": "none",
     "mac": "hooks --file batch.json", "verify-mac": "hooks {mac} --file batch.json",
     "doctor": "", "upgrade": "1", "recover": "",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
@@ -54,7 +55,7 @@ NEED_A_CHAIN = {"recovery check", "custodian sync",
 NEED_A_CHAIN |= {"doctor", "upgrade", "recover"}  # test_doctor.py
 NEED_A_CHAIN |= {"app pin"}  # test_cli_app.py
 NEED_A_CHAIN |= {"app create", "app allow", "app grants", "app revoke", "app delay", "app transfer",
-                 "app serve", "app suspend"}  # test_app_owner.py
+                 "app serve", "app suspend", "app registrar"}  # test_app_owner.py
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:

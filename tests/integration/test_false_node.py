@@ -23,7 +23,7 @@ OFFLINE |= {"exit kit", "exit open"}
 OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "app key retire",
             "app key sync"}
 OFFLINE |= {"app create", "app allow", "app grants", "app revoke", "app delay", "app transfer",
-            "app serve", "app suspend"}  # They read only the chain.
+            "app serve", "app suspend", "app registrar"}  # They read only the chain.
 SURVEYS = {"doctor": "", "upgrade": "2", "recover": ""}  # They always ask all instances.
 PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
 WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}

@@ -44,6 +44,13 @@ def test_the_way_to_an_image_needs_no_manual_key_management() -> None:
     assert re.findall(r"(?i)generation|kdf|durability|confirm.?reuse|selector|\w@\d", text) == []
 
 
+@pytest.mark.parametrize("warning", ["rewind the store", "forge a grant", "test networks end",
+                                     "to other contracts"])
+def test_the_limits_that_can_cost_funds_are_named(warning: str) -> None:
+    for page in "README.md", "docs/reference/security.md":
+        assert warning in " ".join((ROOT / page).read_text().lower().split())
+
+
 def test_the_tutorial(reader: manual.Reader) -> None:
     reader.follow_tutorial()
 

@@ -111,10 +111,6 @@ static enum ctl_exit call_guarded(const struct ctl_options *o, struct novakms *c
     return running.call(o, client);
 }
 
-void ctl_require_pinned_signer(struct novakms *client, const struct app_file *file) {
-    client_set_pin(client, &(struct client_pin){ file->signer, file->signer_generation, 0 });
-}
-
 static enum ctl_exit read_and_aim(struct ctl_options *o) {
     const struct novakms_cfg cfg = cli_where_cfg(&o->where);
     const struct ctl_options given = *o;

@@ -26,7 +26,5 @@ enum ctl_exit ctl_app_complete(struct ctl_options *o, bool *is_owned);
 enum ctl_exit ctl_run_as_owner(const struct ctl_options *o, ctl_call_fn call, bool is_strict);
 /* A ctl_command.run for a signed `call` that is an owner's with --app or --app-id, and otherwise the cluster's. */
 enum ctl_exit ctl_run_for_app_or_cluster(const struct ctl_options *o);
-/* Makes a client without a connection require that proof. */
-void ctl_require_pinned_signer(struct novakms *client, const struct app_file *file);
 /* During such a call, returns the file, borrowed; otherwise NULL. */
 const struct app_file *ctl_running_app(void);

@@ -122,6 +122,10 @@ struct attempt {
     bool has_met_old_head;
 };
 
+bool ctl_chain_is_old(uint64_t block_unix_s) {
+    return block_unix_s < (clock_unix_ms() - CHAIN_HEAD_STALL_MS - CHAIN_HEAD_SKEW_MS) / 1000;
+}
+
 static RC check_head(struct attempt *attempt, struct jsonrpc *rpc, struct status *why) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     const json_t *block = NULL;
@@ -131,7 +135,7 @@ static RC check_head(struct attempt *attempt, struct jsonrpc *rpc, struct status
     TRY(jsonrpc_batch_result(&batch, 0, &block, why));
     TRY(jsonrpc_quantity(json_object_get(block, "timestamp"), &unix_s));
     const uint64_t now_unix_s = clock_unix_ms() / 1000;
-    if (unix_s >= now_unix_s - (CHAIN_HEAD_STALL_MS + CHAIN_HEAD_SKEW_MS) / 1000) {
+    if (!ctl_chain_is_old(unix_s)) {
         return OK;
     }
     attempt->has_met_old_head = true;

@@ -20,6 +20,9 @@ bool ctl_chain_take_halt(void);
 /* Returns true if the error message is a node's refusal during a halt, which outlasts any retries. */
 bool ctl_is_refused_for_halt(const char *text);
 
+/* Returns true if a newest block with this timestamp shows a halt, or a server that is behind. Any thread. */
+bool ctl_chain_is_old(uint64_t block_unix_s);
+
 /* A read of other contracts, at the block "latest". It prefers a server with a fresh head, but needs none. */
 struct ctl_rpc_task {
     /* Each server must have this chain; 0 accepts any. Receives the server's chain id before `read` runs. */

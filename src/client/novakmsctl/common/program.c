@@ -106,8 +106,8 @@ static int spawn_and_read(const struct child *child, struct writer *output, pid_
     return error;
 }
 
-enum ctl_exit ctl_program_run(const char *option, const char *program, const char *argument,
-                              struct writer *output) {
+enum ctl_exit ctl_program_attempt(const char *option, const char *program, const char *argument,
+                                  struct writer *output) {
     AUTO(child_close) struct child child = { 0 };
     int status = 0;
     pid_t pid = 0;
@@ -120,6 +120,7 @@ enum ctl_exit ctl_program_run(const char *option, const char *program, const cha
     child.words[child.word_count] = argument;
     int error =
         output == NULL ? spawn(&child, STDOUT_FILENO, &pid) : spawn_and_read(&child, output, &pid);
+    const enum ctl_exit failure = error == 0 ? CTL_OUTCOME_UNKNOWN : CTL_OTHER;
     while (error == 0 && waitpid(pid, &status, 0) < 0) {
         error = errno == EINTR ? 0 : errno;
     }
@@ -130,5 +131,11 @@ enum ctl_exit ctl_program_run(const char *option, const char *program, const cha
                      WIFEXITED(status) ? "exit status" : "signal",
                      WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
     }
-    return error == 0 && status == 0 ? CTL_DONE : CTL_OTHER;
+    return error == 0 && status == 0 ? CTL_DONE : failure;
+}
+
+enum ctl_exit ctl_program_run(const char *option, const char *program, const char *argument,
+                              struct writer *output) {
+    const enum ctl_exit code = ctl_program_attempt(option, program, argument, output);
+    return code == CTL_OUTCOME_UNKNOWN ? CTL_OTHER : code;
 }

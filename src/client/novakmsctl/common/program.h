@@ -11,3 +11,6 @@
  * neither the program's arguments nor its output, which may hold a private key. */
 enum ctl_exit ctl_program_run(const char *option, const char *program, const char *argument,
                               struct writer *output);
+/* Likewise, for a program with an effect: returns CTL_OUTCOME_UNKNOWN if it has started and then failed. */
+enum ctl_exit ctl_program_attempt(const char *option, const char *program, const char *argument,
+                                  struct writer *output);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The app allow command, which grants an enclave image access to an application's keys. */
-#include <errno.h>
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -28,24 +27,9 @@ struct wish {
 
 static enum ctl_exit read_image(const struct ctl_options *o, struct wish *w) {
     static char buffer[PATH_MAX];
-    struct status why = { 0 };
     const char *path = ctl_path(o->operands[0], buffer);
     w->path = strcmp(path, "-") == 0 ? NULL : path;
-    FILE *in = w->path == NULL ? stdin : fopen(path, "rbe");
-    if (in == NULL) {
-        ctl_complain("%s could not be opened: %s.", path, strerror(errno));
-        return CTL_USAGE;
-    }
-    const struct rc rc = ctl_image_read(in, &w->image, &why);
-    if (w->path != NULL) {
-        (void)fclose(in);
-    }
-    if (rc.err != E_OK) {
-        status_complete(&why, rc);
-        ctl_complain("%s cannot be used: %s.", w->path == NULL ? "standard input" : path, why.text);
-        return CTL_USAGE;
-    }
-    return CTL_DONE;
+    return ctl_image_load(w->path, &w->image);
 }
 
 /* Reads N=HEX into the document, which borrows `value`. */
@@ -101,7 +85,8 @@ static enum ctl_exit choose_hosts(const struct ctl_target *t, struct wish *w) {
         return CTL_USAGE;
     }
     if (!ctl_names_hosts(&t->o) && t->doc.path == NULL) {
-        ctl_complain("without an application file, give --role ARN, the IAM role of the parent "
+        ctl_complain("name the image's application file with --app FILE. Without one, give --role "
+                     "ARN, the IAM role of the parent "
                      "instances, or --any-host.");
         return CTL_USAGE;
     }
@@ -128,7 +113,8 @@ static enum ctl_exit choose_hosts(const struct ctl_target *t, struct wish *w) {
     }
     if (t->doc.path != NULL && !is_listed) {
         ctl_warn("warning: %s does not list this role. Whoever can start an instance with it can "
-                 "run the image with the application's keys.",
+                 "run the image with the application's keys. `novakmsctl app check` will need the "
+                 "same --role.",
                  t->doc.path);
     }
     return CTL_DONE;
@@ -161,6 +147,7 @@ static enum ctl_exit add_missing(struct ctl_target *t, const struct wish *w) {
         const struct ctl_grant *known = ctl_record_find(&t->record, w->hashes[i]);
         char purpose[sizeof(t->tx.purpose)];
         if (known != NULL && ctl_grant_is_current(known)) {
+            CTL_TRY(ctl_target_require_fresh(t));
             continue;
         }
         if (++count > CTL_GRANT_COUNT_MAX) {
@@ -307,7 +294,8 @@ enum ctl_exit ctl_app_allow(const struct ctl_options *o) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     CTL_TRY(ctl_hosts_read(o, &w.hosts));
     CTL_TRY(measure(o, &w));
-    CTL_TRY(ctl_target_open(o, &t));
+    CTL_TRY(ctl_target_open(o, ctl_names_hosts(o) ? CTL_TARGET_CHANGES : CTL_TARGET_CHANGES_BY_FILE,
+                            &t));
     CTL_TRY(choose_hosts(&t, &w));
     CTL_TRY(check_history(&t));
     CTL_TRY(add_missing(&t, &w));

@@ -15,6 +15,7 @@ enum ctl_exit ctl_app_check(const struct ctl_options *o);
 enum ctl_exit ctl_app_create(const struct ctl_options *o);
 enum ctl_exit ctl_app_serve(const struct ctl_options *o);
 enum ctl_exit ctl_app_suspend(const struct ctl_options *o);
+enum ctl_exit ctl_app_registrar(const struct ctl_options *o);
 enum ctl_exit ctl_app_allow(const struct ctl_options *o);
 enum ctl_exit ctl_app_grants(const struct ctl_options *o);
 enum ctl_exit ctl_app_revoke(const struct ctl_options *o);

@@ -4,27 +4,30 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "libnovakms/app/app_notes.h"
+#include "novakmsctl/commands/app/access.h"
 #include "novakmsctl/commands/app/app.h"
-#include "novakmsctl/commands/app/hosts.h"
 #include "novakmsctl/commands/app/like.h"
 #include "novakmsctl/commands/app/plan.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/commands/app/signers.h"
 #include "novakmsctl/common/key_records.h"
+#include "novakmsctl/common/losses.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/trust/trust.h"
+#include "registry/deployment.h"
 
 #define MESSAGE_BYTES 640
 
 struct check {
     struct ctl_document doc;
     struct ctl_signers signers;
-    struct wallet owner; /* Zero unless the grants were compared. */
-    size_t grant_count;  /* Those in effect for the file's hosts. */
-    json_t *problems;    /* Objects with a message, and perhaps a corrected line. */
+    struct ctl_access access;
+    json_t *problems; /* Objects with a message, and perhaps a corrected line. */
+    json_t *losses;   /* NULL unless a node was asked. */
     bool lacks_memory;
     bool has_records;
     size_t matched_count; /* The file's keys that have a record. */
@@ -37,6 +40,7 @@ static struct check *running;
 static void check_close(struct check *c) {
     ctl_document_close(&c->doc);
     json_decref(c->problems);
+    json_decref(c->losses);
     free(c->plan);
     running = NULL;
 }
@@ -123,9 +127,6 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
 static enum ctl_exit compare_records(const struct ctl_options *o, struct novakms *client) {
     struct ctl_owner owner = { .o = o, .client = client, .claim.operation = &owner_op_list_keys };
     enum ctl_exit code = CTL_DONE;
-    if (running->doc.file.format == APP_FILE_FORMAT_ATTESTED) {
-        ctl_require_pinned_signer(client, &running->doc.file);
-    }
     if (!ctl_owner_sign(&owner, &code)) {
         return code;
     }
@@ -135,40 +136,56 @@ static enum ctl_exit compare_records(const struct ctl_options *o, struct novakms
 
 /* ---- Grants ---- */
 
+static void problem_cb(void *ctx, const char *message) {
+    add_problem(ctx, NULL, "%s", message);
+}
+
+/* Needs no node, so the operator cannot hide a theft by stopping the cluster. */
 static enum ctl_exit compare_grants(const struct ctl_options *o, struct check *c) {
-    const struct app_hosts *hosts = &c->doc.file.hosts;
-    AUTO(ctl_target_close) struct ctl_target target = { 0 };
-    const struct ctl_record *record = &target.record;
-    char text[WALLET_TEXT_BYTES];
-    bool is_pending = false;
-    CTL_TRY(ctl_target_open_id(o, o->app_id, &target));
-    c->owner = record->owner;
-    if (!wallet_is_zero(&o->app.owner) && !wallet_equal(&o->app.owner, &record->owner)) {
-        add_problem(c, NULL, "the application belongs to %s, not to --owner.",
-                    wallet_format(&record->owner, text));
-    }
-    if (!record->is_served) {
+    const struct app_file *file = &c->doc.file;
+    const bool has_hosts = file->format == APP_FILE_FORMAT_ATTESTED;
+    const bool has_chain = o->where.rpc_url != NULL;
+    if (has_chain && !has_hosts && deployment_is_paired(&file->app_registry, &file->kms_registry)) {
         add_problem(c, NULL,
-                    "the application is not served. Ask the operator to run `novakmsctl app serve "
-                    "%" PRIu64 "`.",
-                    o->app_id);
+                    "the file has no hosts, so no enclave can start with it on this registry. Run "
+                    "`novakmsctl app pin` for it, with --role ARN and --owner 0x...");
+        return CTL_DONE;
     }
-    for (size_t i = 0; i < record->grant_count; i++) {
-        const struct ctl_grant *grant = &record->grants[i];
-        const bool is_any = span_is_zero((struct span){ grant->terms.host, GRANT_HASH_BYTES });
-        const bool fits = is_any == hosts->is_any && ctl_hosts_name(hosts, &grant->terms) != NULL;
-        c->grant_count += fits && grant->state == CTL_GRANT_ACTIVE ? 1 : 0;
-        is_pending = is_pending || (fits && grant->state == CTL_GRANT_PENDING);
-        if (!fits && ctl_grant_is_current(grant)) {
-            ctl_warn("warning: grant %" PRIu64 " is for other hosts than the file's; see "
-                     "`novakmsctl app grants`.",
-                     grant->number);
-        }
+    c->access = (struct ctl_access){ .ctx = c, .problem_cb = problem_cb };
+    const bool is_requested = !wallet_is_zero(&o->app.owner) || o->operand_count > 0;
+    return (has_chain && has_hosts) || is_requested ? ctl_access_check(o, &c->doc, &c->access)
+                                                    : CTL_DONE;
+}
+
+/* ---- Losses ---- */
+
+/* This is also the call in which a node proves the pinned signer. */
+static enum ctl_exit check_losses(const struct ctl_options *o, struct check *c) {
+    const uint64_t accepted_unix_ms = o->app.losses_before_unix_ms;
+    uint64_t last_unix_ms = 0;
+    bool is_dated = true;
+    char date[CLOCK_TEXT_BYTES];
+    CTL_TRY(ctl_losses_read(o, &c->losses));
+    if (accepted_unix_ms == 0 &&
+        !(o->app.is_strict && c->doc.file.format == APP_FILE_FORMAT_ATTESTED)) {
+        return CTL_DONE;
     }
-    if (c->grant_count == 0) {
-        add_problem(c, NULL, "no grant for the file's hosts is in effect. %s",
-                    is_pending ? "`novakmsctl app grants` shows when a pending one will be."
-                               : "Allow the image with `novakmsctl app allow`.");
+    for (size_t i = 0; i < json_array_size(c->losses); i++) {
+        const uint64_t unix_ms =
+            (uint64_t)json_integer_value(json_object_get(json_array_get(c->losses, i), "unix_ms"));
+        is_dated = is_dated && unix_ms != 0;
+        last_unix_ms = unix_ms > last_unix_ms ? unix_ms : last_unix_ms;
+    }
+    if (!is_dated) {
+        add_problem(c, NULL,
+                    "the cluster has lost data, and has not dated that yet. Check again later.");
+    } else if (last_unix_ms != 0 && last_unix_ms >= accepted_unix_ms) {
+        (void)clock_text(last_unix_ms / 1000 + 1, date);
+        date[strlen("2026-01-15")] = 'T';
+        add_problem(c, NULL,
+                    "the cluster has lost data. Compare the application's values, secrets and "
+                    "disabled keys with your own records, and then add --losses-before %s",
+                    date);
     }
     return CTL_DONE;
 }
@@ -210,12 +227,12 @@ static enum ctl_exit print_json(const struct check *c, const char *failure) {
                         : json_pack("{s:s,s:s,s:i,s:b}", "code", "FAILED_PRECONDITION", "message",
                                     failure, "retry_after_ms", 0, "maybe_executed", 0);
     return ctl_json_print(json_pack(
-        "{s:o,s:I,s:I,s:I,s:b,s:b,s:O,s:o,s:o,s:o*}", "file", ctl_json_text(c->doc.path),
+        "{s:o,s:I,s:I,s:I,s:b,s:b,s:O,s:O?,s:o,s:o,s:o*}", "file", ctl_json_text(c->doc.path),
         "signer_generation", (json_int_t)file->signer_generation, "newest_generation",
         (json_int_t)c->signers.newest, "derive_generation", (json_int_t)file->derive_generation,
         "chain_compared", (int)c->signers.is_on_chain, "records_compared", (int)c->has_records,
-        "problems", c->problems, "keys_to_move", old_keys_json(c), "steps", steps_json(c->plan),
-        "error", error));
+        "problems", c->problems, "losses", c->losses, "keys_to_move", old_keys_json(c), "steps",
+        steps_json(c->plan), "error", error));
 }
 
 static void print_summary(const struct ctl_options *o, const struct check *c) {
@@ -235,10 +252,11 @@ static void print_summary(const struct ctl_options *o, const struct check *c) {
            c->signers.node_count == 1 ? "" : "s",
            ctl_trust_is_chosen(o->trust) ? " with an accepted measurement" : " in the registry",
            file->signer_generation == c->signers.newest ? "it is the newest" : "it is retired");
-    if (!wallet_is_zero(&c->owner)) {
+    if (!wallet_is_zero(&c->access.owner)) {
         char owner[WALLET_TEXT_BYTES];
-        printf("owner    %s\ngrants   %zu in effect for the file's hosts; no image was compared\n",
-               wallet_format(&c->owner, owner), c->grant_count);
+        printf("owner    %s\ngrants   %zu in effect for the file's hosts; %s\n",
+               wallet_format(&c->access.owner, owner), c->access.grant_count,
+               o->operand_count == 0 ? "no image was compared" : "compared with the images");
     }
     if (c->has_records) {
         printf("records  compared; %zu of the file's %zu keys have one%s\n", c->matched_count,
@@ -248,6 +266,14 @@ static void print_summary(const struct ctl_options *o, const struct check *c) {
         printf(
             "records  none compared: that needs the owner's key, with --identity or --sign-with\n");
     }
+    printf("app      %" PRIu64 ", from ", file->app_id);
+    ctl_print_text(stdout, c->doc.path);
+    for (size_t i = 0; i < json_array_size(c->losses); i++) {
+        printf("\nloss     ");
+        ctl_print_text(stdout,
+                       json_string_value(json_object_get(json_array_get(c->losses, i), "message")));
+    }
+    printf("\n");
 }
 
 static void print_problems(const struct check *c) {
@@ -354,7 +380,7 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
     const struct app_file *file = &c->doc.file;
     /* A check that names a cluster guards a deployment, in which such a file would not start. */
     if (!file->is_bound && o->where.rpc_url == NULL && o->where.server == NULL &&
-        o->where.registry == NULL) {
+        o->where.registry == NULL && o->operand_count == 0) {
         return CTL_DONE;
     }
     if (!file->is_bound) {
@@ -365,6 +391,7 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
         return CTL_OTHER;
     }
     CTL_TRY(ctl_app_aim(file, o));
+    CTL_TRY(compare_grants(o, c));
     CTL_TRY(ctl_signers_ask(o, NULL, &c->signers));
     CTL_TRY(ctl_signers_match(&c->signers, file));
     if (c->signers.old_count == c->signers.node_count) {
@@ -392,7 +419,7 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
                  "release 0.5.0 or later.",
                  c->signers.attesting_count, c->signers.node_count);
     }
-    return attests || !wallet_is_zero(&o->app.owner) ? compare_grants(o, c) : CTL_DONE;
+    return c->signers.old_count < c->signers.node_count ? check_losses(o, c) : CTL_DONE;
 }
 
 enum ctl_exit ctl_app_check(const struct ctl_options *o) {
@@ -402,7 +429,14 @@ enum ctl_exit ctl_app_check(const struct ctl_options *o) {
     if (o->app.like != NULL) {
         CTL_TRY(compare_model(o, &c));
     }
-    CTL_TRY(compare_cluster(&aimed, &c));
+    const enum ctl_exit code = compare_cluster(&aimed, &c);
+    if (code != CTL_DONE) { /* There will be no report. */
+        for (size_t i = 0; i < json_array_size(c.problems); i++) {
+            ctl_warn("problem: %s",
+                     json_string_value(json_object_get(json_array_get(c.problems, i), "message")));
+        }
+        return code;
+    }
     /* The environment's identity is an application's. Writing a request must not hide a problem. */
     const bool is_owner =
         o->names_identity || o->where.dev_dir != NULL || ctl_has_signing_option(o);

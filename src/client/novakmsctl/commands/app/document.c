@@ -18,6 +18,8 @@
     "# A Nova KMS application file. It holds no secret: commit it, and copy it into the image.\n" \
     "# Change it with novakmsctl app.\n"                                                          \
     "format=1\nderive_kdf=nova-v2\n"
+#define OWNER_START "#novakms-owner:"
+#define REVIEWED_START "reviewed="
 #define ENTRY_BYTES (APP_KEY_LINE_BYTES + APP_LIST_TEXT_BYTES) /* Holds a line of either kind. */
 /* Each further attempt means that another command has saved its edit. */
 #define LOCK_ATTEMPT_COUNT_MAX 10000u
@@ -34,6 +36,36 @@ static const char *path_of(const struct ctl_options *o) {
     return o->app.path == NULL ? CTL_APP_DEFAULT_PATH : ctl_path(o->app.path, buffer);
 }
 
+static bool is_owner_note(struct span line) {
+    return span_has_prefix(text_trim(line), SPAN_LIT(OWNER_START));
+}
+
+static RC parse_owner_note(struct span line, struct ctl_owner_note *out) {
+    struct span words = { line.ptr + strlen(OWNER_START), line.len - strlen(OWNER_START) };
+    struct span word = SPAN_EMPTY;
+    const size_t len = strlen(REVIEWED_START);
+    ENSURE(wallet_is_zero(&out->owner) && text_next(&words, &word), MALFORMED);
+    TRY(text_read_wallet(word, &out->owner));
+    ENSURE(!wallet_is_zero(&out->owner) && text_next(&words, &word) &&
+               span_has_prefix(word, SPAN_LIT(REVIEWED_START)),
+           MALFORMED);
+    return bytes_parse_decimal((struct span){ word.ptr + len, word.len - len }, UINT64_MAX,
+                               &out->reviewed_number);
+}
+
+static RC read_owner_note(struct span text, struct ctl_owner_note *out, struct status *why) {
+    struct span line = SPAN_EMPTY;
+    for (size_t at = 1; text_next_line(&text, &line); at++) {
+        if (is_owner_note(line) && parse_owner_note(text_trim(line), out).err != E_OK) {
+            return FAIL(why, MALFORMED,
+                        "line %zu is a damaged or repeated note of the owner. Delete it, and run "
+                        "novakmsctl app pin with --owner",
+                        at);
+        }
+    }
+    return OK;
+}
+
 static enum ctl_exit load(struct ctl_document *doc) {
     struct status why = { 0 };
     char shown[FILE_SHOWN_BYTES];
@@ -44,6 +76,7 @@ static enum ctl_exit load(struct ctl_document *doc) {
     struct rc rc = file_read_text(doc->path, &doc->bytes, &doc->text, &why);
     const bool is_read = rc.err == E_OK;
     rc = is_read ? app_file_parse(doc->text, &doc->file, &why) : rc;
+    rc = rc.err == E_OK ? read_owner_note(doc->text, &doc->note, &why) : rc;
     if (rc.err == E_OK) {
         return CTL_DONE;
     }
@@ -86,7 +119,10 @@ static bool lock(struct ctl_document *doc) {
 
 enum ctl_exit ctl_document_edit(const struct ctl_options *o, struct ctl_document *out) {
     struct stat info;
-    *out = (struct ctl_document){ .path = path_of(o) };
+    struct ctl_options chosen = *o;
+    *out = (struct ctl_document){ 0 };
+    CTL_TRY(ctl_app_choose(o, CTL_APP_WRITES, &chosen.app.path));
+    out->path = path_of(&chosen);
     if (stat(out->path, &info) == 0 && !S_ISREG(info.st_mode)) {
         ctl_complain("%s is not a regular file.", out->path);
         return CTL_USAGE;
@@ -353,16 +389,26 @@ static void drop_notes(struct writer *w) {
     struct span rest = writer_span(w);
     for (w->len = 0; rest.len > 0;) {
         const struct raw_line line = take_line(&rest);
-        if (!app_notes_is_note(line.content)) {
+        if (!app_notes_is_note(line.content) && !is_owner_note(line.content)) {
             memmove(w->ptr + w->len, line.content.ptr, line.content.len + line.end.len);
             w->len += line.content.len + line.end.len;
         }
     }
 }
 
+/* Returns text, or NULL if there is no note. */
+static const char *format_owner_note(const struct ctl_owner_note *note,
+                                     char text[static APP_NOTE_BYTES]) {
+    char owner[WALLET_TEXT_BYTES];
+    (void)snprintf(text, APP_NOTE_BYTES, OWNER_START " %.42s " REVIEWED_START "%" PRIu64,
+                   wallet_format(&note->owner, owner), note->reviewed_number);
+    return wallet_is_zero(&note->owner) ? NULL : text;
+}
+
 /* Copies a text without notes, and puts each of the file's notes above its entry. `plain` is the parsed text. */
-static RC add_notes(const struct app_file *file, const struct app_file *plain, struct span text,
+static RC add_notes(const struct ctl_document *doc, const struct app_file *plain, struct span text,
                     struct writer *w) {
+    const struct app_file *file = &doc->file;
     char buffer[APP_NOTE_BYTES];
     struct span line_end = SPAN_EMPTY; /* Of the previous line. The first line has no note. */
     for (size_t at = 1; text.len > 0; at++) {
@@ -370,6 +416,8 @@ static RC add_notes(const struct app_file *file, const struct app_file *plain, s
         const char *note = at == plain->lines[APP_SETTING_SIGNER_GENERATION]
                                ? app_notes_format(file, NULL, buffer)
                                : NULL;
+        note =
+            at == plain->lines[APP_SETTING_APP_ID] ? format_owner_note(&doc->note, buffer) : note;
         for (size_t i = 0; line.content.len > 0 && i < plain->key_count; i++) {
             note =
                 plain->keys[i].line == at ? app_notes_format(file, &file->keys[i], buffer) : note;
@@ -395,15 +443,19 @@ static RC compose(struct ctl_document *doc, struct writer *w, struct status *why
     if (entries.ptr == NULL) {
         return FAIL(why, NOMEM, "out of memory");
     }
+    struct ctl_owner_note old_note = { 0 };
     TRY(app_file_parse(doc->text, &old, why));
+    TRY(read_owner_note(doc->text, &old_note, why));
     const size_t count = find_changes(doc, &old, changes);
     const size_t mark_len = doc->is_new ? 0 : doc->bytes.len - doc->text.len;
-    doc->is_changed = count > 0 || doc->is_new;
+    doc->is_changed = count > 0 || doc->is_new ||
+                      !wallet_equal(&old_note.owner, &doc->note.owner) ||
+                      old_note.reviewed_number != doc->note.reviewed_number;
     TRY(mark_len == 0 ? OK : write_span(w, (struct span){ doc->bytes.ptr, mark_len }));
     const bool fits = render(doc, changes, count, &entries).err == E_OK;
     drop_notes(&entries);
     TRY(fits ? app_file_parse(writer_span(&entries), &plain, why) : OK);
-    if (!fits || add_notes(&doc->file, &plain, writer_span(&entries), w).err != E_OK) {
+    if (!fits || add_notes(doc, &plain, writer_span(&entries), w).err != E_OK) {
         return FAIL(why, TOO_BIG, "a file has at most %zu bytes", APP_FILE_BYTES_MAX);
     }
     return app_file_parse((struct span){ w->ptr + mark_len, w->len - mark_len }, &parsed, why);
@@ -438,6 +490,9 @@ enum ctl_exit ctl_document_save(struct ctl_document *doc) {
         ctl_complain("%s was not written, because it would be invalid: %s.", doc->path, why.text);
         code = CTL_OTHER;
     } else if (doc->is_changed) {
+        if (doc->file.is_bound && !doc->is_new) {
+            ctl_app_announce(doc->path, doc->file.app_id);
+        }
         code = store(doc, writer_span(&w));
     }
     free(w.ptr);

@@ -8,7 +8,15 @@
 #include <stdio.h>
 
 #include "libnovakms/app/app_file.h"
+#include "novakmsctl/common/app_choice.h"
 #include "novakmsctl/common/as_app.h"
+
+/* What app pin has found on AppRegistry, for app check. It is a comment of its own kind, because programs of 0.5.0
+ * refuse unknown entries and unknown notes (app_notes.h). */
+struct ctl_owner_note {
+    struct wallet owner;      /* Zero: the file has no such note. */
+    uint64_t reviewed_number; /* The owner has accepted the history up to this grant. */
+};
 
 /* A zeroed document is closed. */
 struct ctl_document {
@@ -16,6 +24,7 @@ struct ctl_document {
     const char *path;     /* Static memory. */
     struct writer bytes;  /* Owned. */
     struct span text;     /* The bytes after the byte-order mark. */
+    struct ctl_owner_note note;
     FILE *lock;
     bool is_new;
     bool is_changed; /* Set by ctl_document_save. */
@@ -23,7 +32,8 @@ struct ctl_document {
 
 /* Reads the file of --app. The caller closes *out, also on error. */
 enum ctl_exit ctl_document_read(const struct ctl_options *o, struct ctl_document *out);
-/* Likewise, but first waits for other editors, and excludes them until the document is closed. */
+/* Likewise, for the file that ctl_app_choose permits to change. First waits for other editors,
+ * and excludes them until the document is closed. */
 enum ctl_exit ctl_document_edit(const struct ctl_options *o, struct ctl_document *out);
 /* Starts an unbound document without keys. Fails if the file exists. */
 enum ctl_exit ctl_document_start(const struct ctl_options *o, struct ctl_document *out);

@@ -135,7 +135,7 @@ enum ctl_exit ctl_app_grants(const struct ctl_options *o) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     struct app_hosts given;
     CTL_TRY(ctl_hosts_read(o, &given));
-    CTL_TRY(ctl_target_open(o, &t));
+    CTL_TRY(ctl_target_open(o, CTL_TARGET_READS, &t));
     const struct app_hosts *known = ctl_names_hosts(o) ? &given : &t.doc.file.hosts;
     if (o->json) {
         return print_json(&t, known);
@@ -166,42 +166,15 @@ static bool is_removing(const struct removal *removal, const struct ctl_grant *g
     return false;
 }
 
-/* Finds a grant by its number, or the latest one by its hash or its address, as logs show them. */
-static enum ctl_exit find_grant(const struct ctl_record *record, const char *operand,
-                                const struct ctl_grant **out) {
-    const struct span text = text_setting(operand);
-    uint8_t bytes[GRANT_HASH_BYTES];
-    struct writer w = { bytes, 0, sizeof(bytes) };
-    const char *fault = NULL;
-    uint64_t number = 0;
-    const bool is_hex = text_read_hex(text, &w, &fault).err == E_OK &&
-                        (w.len == GRANT_HASH_BYTES || w.len == WALLET_BYTES);
-    if (!is_hex && bytes_parse_decimal(text, UINT64_MAX, &number).err != E_OK) {
-        ctl_complain("GRANT must be a number that `novakmsctl app grants` lists, or a grant's hash "
-                     "or address.");
-        return CTL_USAGE;
-    }
-    for (size_t i = record->grant_count; i-- > 0;) {
-        *out = &record->grants[i];
-        if (is_hex ? span_equal(writer_span(&w),
-                                (struct span){ (*out)->hash + GRANT_HASH_BYTES - w.len, w.len })
-                   : (*out)->number == number) {
-            return CTL_DONE;
-        }
-    }
-    ctl_complain("the application never had a grant %.*s; see `novakmsctl app grants`.",
-                 (int)text.len, (const char *)text.ptr);
-    return CTL_NOT_FOUND;
-}
-
-static enum ctl_exit add_removal(struct ctl_target *t, const char *operand,
+static enum ctl_exit add_removal(struct ctl_target *t, const struct ctl_grant *grant,
                                  struct removal *removal) {
-    const struct ctl_grant *grant = NULL;
     char purpose[sizeof(t->tx.purpose)];
     char text[CTL_GRANT_HASH_TEXT_BYTES];
-    CTL_TRY(find_grant(&t->record, operand, &grant));
     const struct ctl_grant *latest = ctl_record_find(&t->record, grant->hash);
-    if (!ctl_grant_is_current(latest) || is_removing(removal, grant)) {
+    if (!ctl_grant_is_current(latest)) {
+        return ctl_target_require_fresh(t);
+    }
+    if (is_removing(removal, grant)) {
         return CTL_DONE;
     }
     if (latest != grant) {
@@ -221,6 +194,46 @@ static enum ctl_exit add_removal(struct ctl_target *t, const char *operand,
     ctl_target_add_call(t, "removeGrant(uint256,bytes32)", (const uint8_t *const[]){ grant->hash },
                         1, purpose);
     return CTL_DONE;
+}
+
+/* Returns true if the bytes are the grant's measurement, its hash, or its address, as logs show them. */
+static bool is_named(const struct ctl_grant *grant, struct span bytes) {
+    return span_equal(bytes, hash_span(grant->terms.measurement)) ||
+           span_equal(bytes,
+                      (struct span){ grant->hash + GRANT_HASH_BYTES - bytes.len, bytes.len });
+}
+
+static enum ctl_exit add_operand(struct ctl_target *t, const char *operand,
+                                 struct removal *removal) {
+    const struct span text = text_setting(operand);
+    uint8_t bytes[GRANT_HASH_BYTES];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    const char *fault = NULL;
+    uint64_t number = 0;
+    bool is_found = false;
+    const bool is_hex = text_read_hex(text, &w, &fault).err == E_OK &&
+                        (w.len == GRANT_HASH_BYTES || w.len == WALLET_BYTES);
+    if (!is_hex && bytes_parse_decimal(text, UINT64_MAX, &number).err != E_OK) {
+        ctl_complain("GRANT must be a number that `novakmsctl app grants` lists, a grant's hash "
+                     "or address, or an image's measurement.");
+        return CTL_USAGE;
+    }
+    for (size_t i = 0; i < t->record.grant_count; i++) {
+        const struct ctl_grant *grant = &t->record.grants[i];
+        if (is_hex ? is_named(grant, writer_span(&w)) : grant->number == number) {
+            is_found = true;
+            CTL_TRY(
+                add_removal(t, is_hex ? ctl_record_find(&t->record, grant->hash) : grant, removal));
+        }
+    }
+    if (is_found) {
+        return CTL_DONE;
+    }
+    CTL_TRY(ctl_target_require_fresh(t));
+    ctl_complain("application %" PRIu64 " never had a grant %s%.*s; see `novakmsctl app grants`.",
+                 t->o.app_id, is_hex ? "with the hash, address or measurement " : "", (int)text.len,
+                 (const char *)text.ptr);
+    return CTL_NOT_FOUND;
 }
 
 /* The same code may have a grant for another host. */
@@ -267,9 +280,9 @@ enum ctl_exit ctl_app_revoke(const struct ctl_options *o) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     struct removal removal = { 0 };
     char delay[CTL_DURATION_TEXT_BYTES];
-    CTL_TRY(ctl_target_open(o, &t));
+    CTL_TRY(ctl_target_open(o, CTL_TARGET_CHANGES, &t));
     for (unsigned i = 0; i < o->operand_count; i++) {
-        CTL_TRY(add_removal(&t, o->operands[i], &removal));
+        CTL_TRY(add_operand(&t, o->operands[i], &removal));
     }
     warn_of_twins(&t.record, &removal);
     const bool stops = is_last(&t.record, &removal);

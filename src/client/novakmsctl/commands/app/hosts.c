@@ -94,6 +94,12 @@ const char *ctl_hosts_name(const struct app_hosts *hosts, const struct grant *te
     return span_is_zero(host) ? "any host" : NULL;
 }
 
+bool ctl_hosts_cover(const struct app_hosts *hosts, const struct grant *terms) {
+    return span_is_zero((struct span){ terms->host, GRANT_HASH_BYTES })
+               ? hosts->is_any
+               : ctl_hosts_name(hosts, terms) != NULL;
+}
+
 /* ---- The file ---- */
 
 enum ctl_exit ctl_hosts_apply(const struct ctl_options *o, struct app_file *file) {
@@ -131,10 +137,32 @@ static enum ctl_exit refuse_owner(const struct ctl_target *t) {
     return CTL_PERMISSION;
 }
 
-enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, bool *is_unserved) {
+/* Only a grant that app check would report moves the number, because each change of the file needs a new image. */
+static void note_owner(const struct ctl_record *record, struct ctl_document *doc) {
+    doc->note.owner = record->owner;
+    for (size_t i = (size_t)doc->note.reviewed_number; i < record->grant_count; i++) {
+        const struct ctl_grant *grant = &record->grants[i];
+        const bool is_covered = ctl_hosts_cover(&doc->file.hosts, &grant->terms);
+        if (grant->state == CTL_GRANT_CANCELLED ||
+            (is_covered && wallet_equal(&grant->added_by, &record->owner))) {
+            continue;
+        }
+        doc->note.reviewed_number = grant->number;
+        if (!is_covered) {
+            ctl_warn("warning: grant %" PRIu64
+                     " is for other hosts than the file's. Make sure that it is yours, because "
+                     "`novakmsctl app check` will accept it once it is removed.",
+                     grant->number);
+        }
+    }
+}
+
+enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, struct ctl_document *doc,
+                              bool *is_unserved) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     char pending[WALLET_TEXT_BYTES];
     CTL_TRY(ctl_target_open_id(o, o->app_id, &t));
+    CTL_TRY(ctl_target_require_fresh(&t));
     if (wallet_is_zero(&o->app.owner)) {
         ctl_complain("%s needs --owner 0x..., your own account or Safe, to check that the "
                      "application is yours. Its owner can take its keys.",
@@ -146,15 +174,18 @@ enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, bool *is_unserved) {
     }
     if (!wallet_is_zero(&t.record.pending_owner)) {
         ctl_warn("warning: the application is offered to %s, which can accept it at any time. "
-                 "`novakmsctl app transfer none` withdraws the offer.",
-                 wallet_format(&t.record.pending_owner, pending));
+                 "`novakmsctl app transfer none --app-id %" PRIu64 "` withdraws the offer.",
+                 wallet_format(&t.record.pending_owner, pending), o->app_id);
     }
     *is_unserved = !t.record.is_served;
-    return ctl_target_require_own_grants(&t, &o->app.owner, 0);
+    CTL_TRY(ctl_target_require_own_grants(&t, &o->app.owner, 0));
+    note_owner(&t.record, doc);
+    return CTL_DONE;
 }
 
 void ctl_hosts_tell_build(const struct ctl_options *o, const struct ctl_document *doc) {
-    const struct ctl_target t = { .o = *o, .doc.path = doc->path };
+    struct ctl_target t = { .o = *o, .doc.path = doc->path };
+    t.o.app_id = doc->file.app_id;
     printf(
         "To deploy, commit the file, and copy it and novakms-agent into an image with the command\n"
         "`novakms-agent --app /novakms.app -- PROGRAM`. Then build the image, and allow it:\n"

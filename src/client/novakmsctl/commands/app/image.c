@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "novakmsctl/commands/app/eif.h"
+#include "novakmsctl/common/output.h"
 
 static void free_bytes(struct writer *w) {
     free(w->ptr);
@@ -132,4 +133,24 @@ RC ctl_image_read(FILE *in, struct ctl_image *out, struct status *why) {
     }
     narrow_utf16(&w);
     return parse_text(writer_span(&w), out, why);
+}
+
+enum ctl_exit ctl_image_load(const char *path, struct ctl_image *out) {
+    struct status why = { 0 };
+    const char *name = path == NULL ? "standard input" : path;
+    FILE *in = path == NULL ? stdin : fopen(path, "rbe");
+    if (in == NULL) {
+        ctl_complain("%s could not be opened: %s.", name, strerror(errno));
+        return CTL_USAGE;
+    }
+    const struct rc rc = ctl_image_read(in, out, &why);
+    if (path != NULL) {
+        (void)fclose(in);
+    }
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain("%s cannot be used: %s.", name, why.text);
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
 }

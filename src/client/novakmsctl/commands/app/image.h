@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "novakmsctl/common/options.h"
 
 #define CTL_PCR_BYTES 48
 #define CTL_IMAGE_PCR_COUNT 3
@@ -20,3 +21,5 @@ struct ctl_image {
 /* Reads `in` to its end, without seeking. Memory does not grow with an image's size. Refuses an input that could mean
  * more than one image, and the zeros of debug mode. MALFORMED, TOO_BIG, IO or NOMEM, with a lowercase clause. */
 RC ctl_image_read(FILE *in, struct ctl_image *out, struct status *why);
+/* Reads the file, or standard input if path is NULL. Prints any error, so call it on the main thread. */
+enum ctl_exit ctl_image_load(const char *path, struct ctl_image *out);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands that create an application on AppRegistry, serve or suspend it, set its delay, and transfer it. */
+/* The commands that create an application on AppRegistry, serve or suspend it, set its delay, and transfer it; and the
+ * command that appoints the cluster's registrar. */
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -25,7 +26,8 @@ static void tell_binding(const struct ctl_target *t) {
     const bool has_file = app_file_read(CTL_APP_DEFAULT_PATH, &file, &why).err == E_OK;
     const char *command = "init --new";
     if (has_file) {
-        command = file.is_bound ? "init --like " CTL_APP_DEFAULT_PATH " --app NEW_FILE" : "pin";
+        command = file.is_bound ? "init --like " CTL_APP_DEFAULT_PATH " --app NEW_FILE"
+                                : "pin --app " CTL_APP_DEFAULT_PATH;
     }
     printf("Next: bind an application file. ROLE_ARN is the IAM role of your parent instances, and "
            "MEASUREMENT\n"
@@ -39,6 +41,8 @@ enum ctl_exit ctl_app_create(const struct ctl_options *o) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     char delay[CTL_DURATION_TEXT_BYTES];
     CTL_TRY(ctl_target_open_id(o, 0, &t));
+    /* At an old block, the next id could be that of the owner's previous application. */
+    CTL_TRY(ctl_target_require_fresh(&t));
     const uint64_t expected_id = t.record.app_count + 1;
     struct ctl_search search = { .owner = o->app.owner, .next_id = expected_id };
     ctl_target_prepare(&t, "createApp(uint256)",
@@ -147,7 +151,7 @@ enum ctl_exit ctl_app_delay(const struct ctl_options *o) {
         ctl_complain("TIME must be " CTL_DELAY_RULE ".");
         return CTL_USAGE;
     }
-    CTL_TRY(ctl_target_open(o, &t));
+    CTL_TRY(ctl_target_open(o, CTL_TARGET_CHANGES, &t));
     const char *wanted = ctl_duration_text(delay_s, texts[0]);
     const char *present = ctl_duration_text(t.record.delay_s, texts[1]);
     if (!has_delay(&t.record, delay_s)) {
@@ -192,12 +196,11 @@ static enum ctl_exit read_account(const char *operand, struct wallet *out) {
         return CTL_DONE;
     }
     if (text_read_wallet(text, out).err != E_OK || wallet_is_zero(out)) {
-        ctl_complain("the new owner must be 0x and 40 hex digits, not all zero; or none, to "
-                     "withdraw an offer.");
+        ctl_complain("ACCOUNT must be 0x and 40 hex digits, not all zero; or none.");
         return CTL_USAGE;
     }
     if (eth_has_wrong_checksum(text)) {
-        ctl_complain("the new owner's address has a wrong checksum, so it is mistyped.");
+        ctl_complain("the account's address has a wrong checksum, so it is mistyped.");
         return CTL_USAGE;
     }
     return CTL_DONE;
@@ -205,6 +208,7 @@ static enum ctl_exit read_account(const char *operand, struct wallet *out) {
 
 /* Until the acceptance, the former owner can add grants. So app pin and app allow check the history again. */
 static enum ctl_exit accept_app(struct ctl_target *t, struct wallet *account) {
+    CTL_TRY(ctl_target_require_fresh(t));
     CTL_TRY(ctl_target_require_own_grants(t, account, 0));
     ctl_target_prepare(t, "acceptApp(uint256)",
                        "Accept application %" PRIu64 ", with its grants and its delay.",
@@ -231,7 +235,7 @@ enum ctl_exit ctl_app_transfer(const struct ctl_options *o) {
     struct wallet account = { 0 };
     char text[WALLET_TEXT_BYTES];
     CTL_TRY(read_account(o->operands[0], &account));
-    CTL_TRY(ctl_target_open(o, &t));
+    CTL_TRY(ctl_target_open(o, CTL_TARGET_CHANGES, &t));
     if (wallet_equal(&t.record.owner, &account)) { /* It keeps the application. */
         account = (struct wallet){ 0 };
     }
@@ -252,6 +256,60 @@ enum ctl_exit ctl_app_transfer(const struct ctl_options *o) {
         printf("Next: the new owner accepts, with the same command. Until then nothing changes.\n");
         ctl_target_put_command(&t, "transfer %s", wallet_format(&account, text));
         ctl_target_end_command(&t);
+    }
+    return CTL_DONE;
+}
+
+/* ---- registrar ---- */
+
+static enum ctl_exit is_appointed_cb(struct ctl_target *t, void *ctx, bool *is_done) {
+    *is_done = wallet_equal(&t->record.registrar, ctx);
+    return CTL_DONE;
+}
+
+static void prepare_appointment(struct ctl_target *t, const struct wallet *account) {
+    static const char function[] = "setRegistrar(address)";
+    char texts[2][WALLET_TEXT_BYTES];
+    const char *wanted = wallet_format(account, texts[0]);
+    const char *present = wallet_format(&t->record.registrar, texts[1]);
+    if (wallet_is_zero(account)) {
+        ctl_target_prepare(t, function, "Dismiss the registrar %s.", present);
+    } else if (wallet_is_zero(&t->record.registrar)) {
+        ctl_target_prepare(t, function, "Appoint %s as the registrar.", wanted);
+    } else {
+        ctl_target_prepare(t, function, "Dismiss the registrar %s, and appoint %s.", present,
+                           wanted);
+    }
+    t->tx.sender = "the cluster's owner";
+    t->tx.from = t->record.operator_wallet;
+    t->tx.args[0] = abi_word_of_wallet(account);
+}
+
+enum ctl_exit ctl_app_registrar(const struct ctl_options *o) {
+    AUTO(ctl_target_close) struct ctl_target t = { 0 };
+    struct wallet account = { 0 };
+    char text[WALLET_TEXT_BYTES];
+    CTL_TRY(read_account(o->operands[0], &account));
+    CTL_TRY(ctl_target_open_id(o, 0, &t));
+    const bool had_registrar = !wallet_is_zero(&t.record.registrar);
+    if (!wallet_equal(&t.record.registrar, &account)) {
+        prepare_appointment(&t, &account);
+    }
+    CTL_TRY(ctl_target_offer(&t, &account, is_appointed_cb));
+    if (o->json) {
+        return ctl_target_print_json(&t, json_pack("{s:n}", "app_id"));
+    }
+    if (t.tx.function == NULL) {
+        printf("%s is the registrar, so no transaction is due.\n",
+               had_registrar ? wallet_format(&account, text) : "Nobody");
+        return CTL_DONE;
+    }
+    if (!wallet_is_zero(&account)) {
+        printf("A registrar can register nodes of enrolled code, and stop any node, which can lose "
+               "data.\n");
+    }
+    if (had_registrar) {
+        printf("The former registrar's nodes stay registered. `novakmsctl doctor` lists them.\n");
     }
     return CTL_DONE;
 }

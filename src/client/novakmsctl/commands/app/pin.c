@@ -6,6 +6,7 @@
 #include "formats/created_id.h"
 #include "libnovakms/app/app_notes.h"
 #include "novakmsctl/commands/app/app.h"
+#include "novakmsctl/commands/app/cluster_owner.h"
 #include "novakmsctl/commands/app/hosts.h"
 #include "novakmsctl/commands/app/like.h"
 #include "novakmsctl/commands/app/listing.h"
@@ -20,8 +21,13 @@
 struct finding {
     struct ctl_app_origin origin;
     struct ctl_signers signers;
+    struct ctl_cluster_owner owner; /* Only on AppRegistry. */
     bool is_unserved;
 };
+
+static bool is_on_app_registry(const struct finding *found) {
+    return found->origin.registry.kind == CTL_REGISTRY_GENUINE;
+}
 
 /* ---- The signer ---- */
 
@@ -98,6 +104,10 @@ static enum ctl_exit print_json(const struct ctl_document *doc, const struct fin
         json_object_set_new(all, "origin", ctl_provenance_json(&found->origin.proved)) != 0) {
         return ctl_json_print(NULL);
     }
+    if (is_on_app_registry(found) &&
+        json_object_set_new(all, "cluster_owner", ctl_cluster_owner_json(&found->owner)) != 0) {
+        return ctl_json_print(NULL);
+    }
     return ctl_json_print(json_incref(all));
 }
 
@@ -125,23 +135,27 @@ static void tell_signer(const struct ctl_options *o, const struct app_file *file
     if (found->origin.is_verified) {
         ctl_provenance_print(stdout, &found->origin.proved);
     }
+    if (is_on_app_registry(found)) {
+        ctl_cluster_owner_print(&found->owner);
+    }
 }
 
 /* ---- Binding ---- */
 
 /* A file that begins to attest needs an application that is the user's own. *o names the file's cluster. */
-static enum ctl_exit check_application(const struct ctl_options *o, const struct app_file *file,
+static enum ctl_exit check_application(const struct ctl_options *o, struct ctl_document *doc,
                                        bool was_attesting, struct finding *found) {
-    const bool attests = file->format == APP_FILE_FORMAT_ATTESTED;
+    const bool attests = doc->file.format == APP_FILE_FORMAT_ATTESTED;
     if ((attests && !was_attesting) || !wallet_is_zero(&o->app.owner)) {
-        CTL_TRY(ctl_hosts_adopt(o, &found->is_unserved));
+        CTL_TRY(ctl_hosts_adopt(o, doc, &found->is_unserved));
     }
-    if (!attests && found->origin.registry.kind == CTL_REGISTRY_GENUINE) {
-        ctl_warn("warning: on this registry an application must attest itself. Before you build "
+    if (!attests && is_on_app_registry(found)) {
+        ctl_warn("warning: on this registry an application must attest itself, so no enclave can "
+                 "start with this file. Before you build "
                  "its image, run `novakmsctl app pin` with --role ARN and --owner 0x..., which "
                  "also checks that the application is yours.");
     }
-    return CTL_DONE;
+    return is_on_app_registry(found) ? ctl_cluster_owner_read(o, &found->owner) : CTL_DONE;
 }
 
 static void tell_next(const struct ctl_options *o, const struct ctl_document *doc,
@@ -153,8 +167,9 @@ static void tell_next(const struct ctl_options *o, const struct ctl_document *do
 }
 
 /* Gives the file the options' cluster, and the newest signer. */
-static enum ctl_exit bind_file(const struct ctl_options *o, struct app_file *file,
+static enum ctl_exit bind_file(const struct ctl_options *o, struct ctl_document *doc,
                                struct finding *found) {
+    struct app_file *file = &doc->file;
     const struct ctl_signers *signers = &found->signers;
     const struct ctl_cluster_file *cluster = o->cluster.file;
     if (cluster == NULL || o->app_id == 0) {
@@ -163,6 +178,7 @@ static enum ctl_exit bind_file(const struct ctl_options *o, struct app_file *fil
         return CTL_USAGE;
     }
     CTL_TRY(find_signers(o, false, found));
+    doc->note = (struct ctl_owner_note){ 0 };
     file->is_bound = true;
     file->app_id = o->app_id;
     file->chain_id = cluster->chain_id;
@@ -180,7 +196,7 @@ static enum ctl_exit bind_file(const struct ctl_options *o, struct app_file *fil
             ctl_document_date(file, &file->keys[i]);
         }
     }
-    return check_application(o, file, false, found);
+    return check_application(o, doc, false, found);
 }
 
 /* ---- init ---- */
@@ -253,7 +269,7 @@ static void tell_created(const struct ctl_options *o, const struct ctl_document 
 
 enum ctl_exit ctl_app_init(const struct ctl_options *o) {
     AUTO(ctl_document_close) struct ctl_document doc = { 0 };
-    struct finding found = { 0 };
+    static struct finding found;
     const bool adopts = o->app.from != NULL;
     const bool binds = adopts || o->cluster.file != NULL || o->app_id != 0 || o->signer != NULL ||
                        o->origin != NULL || !wallet_is_zero(&o->app.owner);
@@ -266,7 +282,7 @@ enum ctl_exit ctl_app_init(const struct ctl_options *o) {
     }
     CTL_TRY(ctl_hosts_apply(o, &doc.file));
     if (binds) {
-        CTL_TRY(bind_file(o, &doc.file, &found));
+        CTL_TRY(bind_file(o, &doc, &found));
     }
     if (adopts) {
         CTL_TRY(keep_derived_keys(o, &doc.file));
@@ -287,8 +303,9 @@ enum ctl_exit ctl_app_init(const struct ctl_options *o) {
 
 /* ---- pin ---- */
 
-static enum ctl_exit move_pin(const struct ctl_options *given, struct app_file *file,
+static enum ctl_exit move_pin(const struct ctl_options *given, struct ctl_document *doc,
                               bool was_attesting, struct finding *found) {
+    struct app_file *file = &doc->file;
     const struct ctl_signers *signers = &found->signers;
     struct ctl_options o = *given;
     CTL_TRY(ctl_app_aim(file, &o));
@@ -308,20 +325,19 @@ static enum ctl_exit move_pin(const struct ctl_options *given, struct app_file *
     for (size_t i = 0; i < file->key_count; i++) {
         app_notes_renew(file, &file->keys[i]);
     }
-    return check_application(&o, file, was_attesting, found);
+    return check_application(&o, doc, was_attesting, found);
 }
 
 enum ctl_exit ctl_app_pin(const struct ctl_options *o) {
     AUTO(ctl_document_close) struct ctl_document doc = { 0 };
-    struct finding found = { 0 };
+    static struct finding found;
     CTL_TRY(ctl_document_edit(o, &doc));
     const bool was_bound = doc.file.is_bound;
     const bool was_attesting = doc.file.format == APP_FILE_FORMAT_ATTESTED;
     const uint32_t former_generation = doc.file.signer_generation;
     CTL_TRY(ctl_hosts_apply(o, &doc.file));
     const bool attests = doc.file.format == APP_FILE_FORMAT_ATTESTED;
-    CTL_TRY(was_bound ? move_pin(o, &doc.file, was_attesting, &found)
-                      : bind_file(o, &doc.file, &found));
+    CTL_TRY(was_bound ? move_pin(o, &doc, was_attesting, &found) : bind_file(o, &doc, &found));
     CTL_TRY(ctl_document_save(&doc));
     warn_if_unproved(o);
     if (o->json) {
@@ -345,7 +361,7 @@ enum ctl_exit ctl_app_pin(const struct ctl_options *o) {
                "move.\n");
     } else {
         printf("%sThe pin is up to date.\n",
-               doc.is_changed ? "Changed the file's nodes or hosts. " : "");
+               doc.is_changed ? "Changed the file's nodes, hosts or note of the owner. " : "");
         tell_signer(o, &doc.file, &found);
     }
     if (attests && doc.is_changed) {

@@ -253,12 +253,18 @@ static RC read_record(struct session *s, struct status *why) {
     ctl_record_close(out);
     out->block = s->head.number;
     out->block_unix_s = s->head.timestamp_unix_s;
+    out->is_old = ctl_chain_is_old(out->block_unix_s);
     text_copy(jsonrpc_where(s->rpc), out->server, sizeof(out->server));
     TRY(view(s, "appCount()", NULL, 0, why));
     TRY(abi_decode_number(s->result, &out->app_count, why));
     TRY(read_app(s, DEPLOYMENT_KMS_APP_ID, &app, why));
     out->operator_wallet = app.owner;
-    if (s->o->app_id <= DEPLOYMENT_KMS_APP_ID || s->o->app_id > out->app_count) {
+    if (s->o->app_id == 0) {
+        TRY(view(s, "registrar()", NULL, 0, why));
+        return read_bytes(&(struct reader){ s->result.ptr, s->result.len }, out->registrar.bytes,
+                          WALLET_BYTES);
+    }
+    if (s->o->app_id == DEPLOYMENT_KMS_APP_ID || s->o->app_id > out->app_count) {
         return OK;
     }
     TRY(read_app(s, s->o->app_id, &app, why));

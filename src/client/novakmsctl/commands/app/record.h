@@ -33,9 +33,11 @@ struct ctl_grant {
 struct ctl_record {
     uint64_t block;
     uint64_t block_unix_s;
+    bool is_old;                  /* The chain may have changed since that block. */
     char server[URL_SHOWN_BYTES]; /* The RPC server's host and port. */
     uint64_t app_count;
-    struct wallet operator_wallet;
+    struct wallet operator_wallet; /* The cluster's owner. */
+    struct wallet registrar;       /* Read only for the app id 0. Zero: none. */
 
     bool exists; /* Otherwise the remaining fields are zero. */
     bool is_served;

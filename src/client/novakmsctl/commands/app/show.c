@@ -33,7 +33,9 @@ void ctl_app_put_command(FILE *out, const struct ctl_document *doc, const char *
     (void)fputs("novakmsctl app ", out);
     (void)vfprintf(out, format, args);
     va_end(args);
-    ctl_app_put_option(out, "app", strcmp(doc->path, CTL_APP_DEFAULT_PATH) == 0 ? NULL : doc->path);
+    if (doc->file.is_bound || strcmp(doc->path, CTL_APP_DEFAULT_PATH) != 0) {
+        ctl_app_put_option(out, "app", doc->path);
+    }
 }
 
 static const char *kdf_name(const struct app_file *file) {

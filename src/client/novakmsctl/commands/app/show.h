@@ -12,7 +12,7 @@
 const char *ctl_range_text(uint32_t first, uint32_t last, char text[static CTL_RANGE_TEXT_BYTES]);
 /* Writes " --NAME VALUE", quoted for a shell. Writes nothing if the value is NULL. */
 void ctl_app_put_option(FILE *out, const char *name, const char *value);
-/* Writes "novakmsctl app ", the formatted words, and --app unless the file is the default. No line end. */
+/* Writes "novakmsctl app ", the formatted words, and --app unless the file is the default and unbound. No line end. */
 void ctl_app_put_command(FILE *out, const struct ctl_document *doc, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Returns the file as a JSON object that the caller owns; NULL if memory is exhausted. */

@@ -95,6 +95,16 @@ static bool is_too_old(struct ctl_nodes *nodes, struct ctl_node *node) {
     return answer.code == NOVAKMS_UNIMPLEMENTED;
 }
 
+/* One such node is enough for the operator, whatever the others run. */
+static void warn_if_selective(const struct ctl_node *node) {
+    const node_status *status = ctl_node_status(node);
+    if (ctl_build_is_for_app_registry(status) && status->serving && status->loss_report == NULL) {
+        ctl_warn("warning: %s has release 0.5.0, which lets the operator restore single keys of "
+                 "your application. Ask the operator to upgrade it.",
+                 node->server);
+    }
+}
+
 /* A node that is out of service may be behind, so it counts only if no node serves. */
 static enum ctl_exit compare_nodes(struct ctl_nodes *nodes, const struct ctl_node *lead,
                                    struct ctl_signers *out) {
@@ -110,6 +120,7 @@ static enum ctl_exit compare_nodes(struct ctl_nodes *nodes, const struct ctl_nod
         CTL_TRY(compare_node(node, lead, out));
         out->node_count++;
         out->attesting_count += ctl_build_is_for_app_registry(ctl_node_status(node)) ? 1 : 0;
+        warn_if_selective(node);
         if (is_too_old(nodes, node)) {
             out->old_count++;
             ctl_warn("warning: %s is too old to prove the signer, so the application will not use "

@@ -4,6 +4,7 @@
 #include "crypto/named_key_id.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/document.h"
+#include "novakmsctl/commands/audit/audit.h"
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/common/shared_options.h"
 #include "registry/deployment.h"
@@ -42,7 +43,10 @@ static const struct cli_option options[] = {
       "Give each user their own key, and refuse calls that name no user." },
     { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
       "Also fail while a key has a version of a retired generation, except for a wallet's former "
-      "versions. Use it after a leak." },
+      "versions. Use it after a leak. On AppRegistry, also fail for a loss of data." },
+    { "losses-before", "TIME", NULL, 0, ctl_parse_audit_time, CTL_FIELD(app.losses_before_unix_ms),
+      CTL_AUDIT_TIME_RULE,
+      "Accept the cluster's losses of data before TIME, and fail for later ones." },
     { "owner", "0x...", NULL, 0, parse_account, CTL_FIELD(app.owner),
       "0x and 40 hex digits, not all zero", "Your account or Safe, which owns the application." },
     { "trust-owner", "0x...", NULL, 0, parse_accounts, CTL_FIELD(app.trusted),
@@ -172,8 +176,8 @@ static const char *check_sync(const struct ctl_options *o) {
     { .name = "app" }, \
     { .name = "app-id", .help = "The application's id, in place of an application file." }
 #define CHAIN_USE \
-    { .name = "rpc-url", .help = "An RPC server that you trust, or a list of them. Only the " \
-                                 "operator's commands default to the cluster file's." }
+    { .name = "rpc-url", .help = "An RPC server that you trust, or a list of them. Only app " \
+                                 "serve and app suspend default to the cluster file's." }
 #define SENDING_USES { .name = "send-with" }, { .name = "safe-file" }, CHAIN_USE
 /* clang-format on */
 
@@ -197,8 +201,13 @@ static const struct ctl_option_use file_options[] = { { .name = "app" }, { 0 } }
 static const struct ctl_option_use check_options[] = {
     { .name = "app" },
     { .name = "strict" },
+    { .name = "losses-before" },
     { .name = "owner",
-      .help = "On AppRegistry: also fail unless this account owns the application." },
+      .help = "On AppRegistry: the expected owner. Default: the one that app pin has noted." },
+    { .name = "trust-owner", .combines = true },
+    { .name = "role",
+      .combines = true,
+      .help = "Accept grants for this role, besides the file's hosts. Repeatable." },
     { .name = "like", .help = "Also fail if the file lacks a key or version of this file." },
     { .name = "permission" },
     CTL_SIGNING_USES,
@@ -307,11 +316,13 @@ static const struct ctl_command commands[] = {
     },
     {
         .name = "app check",
-        .operands = "",
+        .operands = "[IMAGE...]",
+        .operand_max = CTL_OPERAND_COUNT_MAX,
         .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Compare the file with the cluster, and say what to do. For CI.",
         .details = "With the owner's or a delegate's signature, it also compares the keys' "
-                   "records. A development file passes unless a cluster is named.",
+                   "records. A development file passes unless a cluster is named. "
+                   "With images, as for app allow, it fails if other code has a grant.",
         .example = "app check --rpc-url \"$RPC_URL\"",
         .options = check_options,
         .option_sets = CTL_CALLER_OPTIONS,
@@ -363,7 +374,8 @@ static const struct ctl_command commands[] = {
         .operand_max = CTL_OPERAND_COUNT_MAX,
         .roles = CTL_ROLE_OWNER,
         .help = "Print the transaction that removes grants, without a delay.",
-        .details = "GRANT is a number that app grants lists, or a grant's hash or address.",
+        .details = "GRANT is a number that app grants lists, a grant's hash or address, or an "
+                   "image's measurement, which stands for all its grants.",
         .example = "app revoke 1 --rpc-url https://rpc.example.com",
         .options = revoke_options,
         .option_sets = CTL_CLUSTER_OPTIONS,
@@ -424,6 +436,21 @@ static const struct ctl_command commands[] = {
         .option_sets = CTL_CLUSTER_OPTIONS,
         .check = check_sender,
         .run = ctl_app_suspend,
+    },
+    {
+        .name = "app registrar",
+        .operands = "(ACCOUNT | none)",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "Print the transaction that lets an account register and stop nodes.",
+        .details = "The cluster's owner sends it. It dismisses the present registrar; none "
+                   "appoints no other.",
+        .example = "app registrar \"$OPERATOR\" --cluster kms.cluster --rpc-url \"$RPC_URL\"",
+        .options = serve_options,
+        .option_sets = CTL_CLUSTER_OPTIONS,
+        .check = check_sending,
+        .run = ctl_app_registrar,
     },
 };
 

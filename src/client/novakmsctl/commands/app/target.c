@@ -16,8 +16,8 @@
 #include "novakmsctl/trust/recognize.h"
 #include "registry/deployment.h"
 
-#define OLD_BLOCK_S 600u
 #define EFFECT_WAIT_MS 120000u
+#define EFFECT_WAIT_AFTER_FAILURE_MS 6000u
 #define EFFECT_POLL_MS 500L
 #define RECEIPT_BYTES_MAX ((size_t)1024 * 1024)
 
@@ -41,6 +41,15 @@ static enum ctl_exit require_genuine(const struct ctl_options *o) {
     return registry.is_refused ? ctl_recognition_report(&registry) : CTL_DONE;
 }
 
+enum ctl_exit ctl_target_require_fresh(const struct ctl_target *target) {
+    if (target->record.is_old) {
+        ctl_complain("the present state is unknown, because the RPC server is behind, or the chain "
+                     "has halted. Repeat the command with another --rpc-url, or later.");
+        return CTL_UNAVAILABLE;
+    }
+    return CTL_DONE;
+}
+
 static enum ctl_exit read_target(struct ctl_target *t) {
     const uint64_t id = t->o.app_id;
     CTL_TRY(require_genuine(&t->o));
@@ -49,12 +58,13 @@ static enum ctl_exit read_target(struct ctl_target *t) {
         return CTL_USAGE;
     }
     CTL_TRY(ctl_record_read(&t->o, &t->record));
-    if (clock_unix_ms() / 1000 - OLD_BLOCK_S > t->record.block_unix_s) {
+    if (t->record.is_old) {
         char date[CLOCK_TEXT_BYTES];
         ctl_warn("warning: the RPC server's newest block is from %s, so later changes are missing.",
                  clock_text(t->record.block_unix_s, date));
     }
     if (id != 0 && !t->record.exists) {
+        CTL_TRY(ctl_target_require_fresh(t));
         ctl_complain("the registry has no application %" PRIu64 ". Check the id, or send the "
                      "transaction of `novakmsctl app create` first.",
                      id);
@@ -70,11 +80,8 @@ enum ctl_exit ctl_target_open_id(const struct ctl_options *o, uint64_t app_id,
     return read_target(out);
 }
 
-enum ctl_exit ctl_target_open(const struct ctl_options *o, struct ctl_target *out) {
-    if (o->app_id != 0 && o->app.path == NULL) {
-        return ctl_target_open_id(o, o->app_id, out);
-    }
-    *out = (struct ctl_target){ .o = *o };
+static enum ctl_exit open_file(struct ctl_target *out) {
+    const struct ctl_options *o = &out->o;
     if (o->app.path == NULL && access(CTL_APP_DEFAULT_PATH, F_OK) != 0) {
         ctl_complain("%s needs the application: --app FILE, or --app-id N with --cluster FILE.",
                      o->command->name);
@@ -83,11 +90,27 @@ enum ctl_exit ctl_target_open(const struct ctl_options *o, struct ctl_target *ou
     CTL_TRY(ctl_document_read(o, &out->doc));
     if (!out->doc.file.is_bound) {
         ctl_complain("%s is for development only. Bind it with `novakmsctl app pin`, or name the "
-                     "application with --app-id N.",
+                     "application with --app FILE.",
                      out->doc.path);
         return CTL_USAGE;
     }
-    CTL_TRY(ctl_app_aim(&out->doc.file, &out->o));
+    return ctl_app_aim(&out->doc.file, &out->o);
+}
+
+enum ctl_exit ctl_target_open(const struct ctl_options *o, enum ctl_target_use use,
+                              struct ctl_target *out) {
+    const bool changes = use != CTL_TARGET_READS;
+    const bool needs_file = o->cluster.file == NULL || use == CTL_TARGET_CHANGES_BY_FILE;
+    *out = (struct ctl_target){ .o = *o };
+    if (o->app_id == 0 ? changes : needs_file) {
+        CTL_TRY(ctl_app_choose(o, changes ? CTL_APP_WRITES : CTL_APP_READS, &out->o.app.path));
+    }
+    if (o->app_id == 0 || out->o.app.path != NULL) {
+        CTL_TRY(open_file(out));
+    }
+    if (changes) {
+        ctl_app_announce(out->doc.path, out->o.app_id);
+    }
     return read_target(out);
 }
 
@@ -107,13 +130,18 @@ static bool is_trusted(const struct ctl_options *o, const struct wallet *account
     return false;
 }
 
+bool ctl_grant_is_of_another(const struct ctl_options *o, const struct ctl_grant *grant,
+                             const struct wallet *owner) {
+    return grant->state != CTL_GRANT_CANCELLED && !wallet_equal(&grant->added_by, owner) &&
+           !is_trusted(o, &grant->added_by);
+}
+
 enum ctl_exit ctl_target_require_own_grants(const struct ctl_target *target,
                                             const struct wallet *owner, size_t first) {
     for (size_t i = first; i < target->record.grant_count; i++) {
         const struct ctl_grant *grant = &target->record.grants[i];
         char account[WALLET_TEXT_BYTES];
-        if (grant->state == CTL_GRANT_CANCELLED || wallet_equal(&grant->added_by, owner) ||
-            is_trusted(&target->o, &grant->added_by)) {
+        if (!ctl_grant_is_of_another(&target->o, grant, owner)) {
             continue;
         }
         ctl_complain("another account, %s, has added grant %" PRIu64 " to application %" PRIu64
@@ -177,42 +205,57 @@ static enum ctl_exit run_sender(const struct ctl_target *t) {
     if (tx == NULL || program == NULL || receipt.ptr == NULL) {
         ctl_complain("--send-with is not UTF-8, or memory is exhausted.");
     } else {
-        code = ctl_program_run("send-with", json_string_value(program),
-                               json_string_value(json_object_get(tx, "data")), &receipt);
-        if (code == CTL_OTHER) {
-            ctl_warn("Only %s, %s, can send this transaction. If that is not your account, ask "
-                     "them to run this command.",
-                     t->tx.sender, wallet_format(&t->tx.from, to));
-        }
+        code = ctl_program_attempt("send-with", json_string_value(program),
+                                   json_string_value(json_object_get(tx, "data")), &receipt);
     }
     free(receipt.ptr);
     return code;
 }
 
-static enum ctl_exit await_effect(struct ctl_target *t, void *ctx, ctl_effect_fn effect_cb) {
-    const uint32_t wait_ms = t->o.where.timeout_ms != 0 ? t->o.where.timeout_ms : EFFECT_WAIT_MS;
+/* Sets t->is_sent. Only a fresh, later block counts, because a backend that lags may show a former state that equals
+ * the wanted one. */
+static void await_effect(struct ctl_target *t, uint32_t wait_ms, void *ctx,
+                         ctl_effect_fn effect_cb) {
     const uint64_t deadline_at_ms = clock_mono_ms() + wait_ms;
-    char from[WALLET_TEXT_BYTES];
-    do {
-        if (ctl_record_read(&t->o, &t->record) != CTL_DONE ||
-            effect_cb(t, ctx, &t->is_sent) != CTL_DONE) {
-            break;
-        }
-        if (t->is_sent) {
-            return CTL_DONE;
+    const uint64_t former_block = t->record.block;
+    while (ctl_record_read(&t->o, &t->record) == CTL_DONE) {
+        const bool counts = t->record.block > former_block && !t->record.is_old;
+        if ((counts && effect_cb(t, ctx, &t->is_sent) != CTL_DONE) || t->is_sent ||
+            clock_mono_ms() >= deadline_at_ms) {
+            return;
         }
         (void)nanosleep(&(struct timespec){ .tv_nsec = EFFECT_POLL_MS * 1000000 }, NULL);
-    } while (clock_mono_ms() < deadline_at_ms);
-    ctl_complain("the program of --send-with has succeeded, but the chain does not show the change "
-                 "yet. Check that it sends from %s on chain %" PRIu64 ", and look for its "
-                 "transaction before you repeat the command.",
-                 wallet_format(&t->tx.from, from), t->tx.chain_id);
+    }
+}
+
+/* A program can fail after it has sent the transaction, so its exit status decides only how long to wait. */
+static enum ctl_exit send_and_confirm(struct ctl_target *t, void *ctx, ctl_effect_fn effect_cb) {
+    char from[WALLET_TEXT_BYTES];
+    uint32_t wait_ms = t->o.where.timeout_ms != 0 ? t->o.where.timeout_ms : EFFECT_WAIT_MS;
+    const enum ctl_exit code = run_sender(t);
+    if (code != CTL_DONE && code != CTL_OUTCOME_UNKNOWN) {
+        return code;
+    }
+    if (code != CTL_DONE && wait_ms > EFFECT_WAIT_AFTER_FAILURE_MS) {
+        wait_ms = EFFECT_WAIT_AFTER_FAILURE_MS;
+    }
+    await_effect(t, wait_ms, ctx, effect_cb);
+    if (t->is_sent) {
+        return CTL_DONE;
+    }
+    ctl_complain(
+        "the program of --send-with %s, but the chain does not show the change yet. Look for its "
+        "transaction before you repeat the command. Only %s, %s, can send it, on chain %" PRIu64
+        ". If that is not your account, ask them to run this command.",
+        code == CTL_DONE ? "has succeeded" : "may have sent the transaction", t->tx.sender,
+        wallet_format(&t->tx.from, from), t->tx.chain_id);
     return CTL_OUTCOME_UNKNOWN;
 }
 
 enum ctl_exit ctl_target_offer(struct ctl_target *target, void *ctx, ctl_effect_fn effect_cb) {
     const struct ctl_options *o = &target->o;
     if (target->tx.function == NULL) {
+        CTL_TRY(ctl_target_require_fresh(target));
         return ctl_transactions_write(o, NULL, 0);
     }
     CTL_TRY(ctl_record_simulate(o, &target->tx));
@@ -224,8 +267,7 @@ enum ctl_exit ctl_target_offer(struct ctl_target *target, void *ctx, ctl_effect_
         return CTL_DONE;
     }
     (void)fflush(stdout); /* The user compares it with what the wallet shows. */
-    CTL_TRY(run_sender(target));
-    CTL_TRY(await_effect(target, ctx, effect_cb));
+    CTL_TRY(send_and_confirm(target, ctx, effect_cb));
     if (!o->json) {
         printf("The transaction was sent, and the chain shows the change.\n");
     }
@@ -265,12 +307,8 @@ void ctl_target_put_command(const struct ctl_target *target, const char *format,
 }
 
 void ctl_target_end_command(const struct ctl_target *target) {
-    if (target->doc.path == NULL) {
-        printf(" --app-id %" PRIu64, target->o.app_id);
-    } else if (strcmp(target->doc.path, CTL_APP_DEFAULT_PATH) != 0) {
-        ctl_app_put_option(stdout, "app", target->doc.path);
-    }
-    printf("\n");
+    ctl_app_put_option(stdout, "app", target->doc.path);
+    printf(" --app-id %" PRIu64 "\n", target->o.app_id);
 }
 
 void ctl_tell_unserved(uint64_t app_id) {
