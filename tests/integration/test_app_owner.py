@@ -621,10 +621,11 @@ def deployed(cluster: PlainDevnet, person: Person) -> tuple[int, str]:
 
 
 def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path) -> None:
+    alice, mallory = developer(cluster, tmp_path / "alice"), Person(cluster, tmp_path / "mallory")
+
     def problems(*words: str) -> str:
         return " ".join(found["message"] for found in alice.json("check", *words, code=1)["problems"])
 
-    alice, mallory = developer(cluster, tmp_path / "alice"), Person(cluster, tmp_path / "mallory")
     app, init = deployed(cluster, alice)
     (alice.home / "app.eif").write_bytes(IMAGE)
     alice.app("allow", "app.eif", *alice.sender)

@@ -375,7 +375,7 @@ def test_the_printed_commands_follow_a_rotation(tmp_path: pathlib.Path) -> None:
         assert "Derived keys stay in generation 0" in text and measured in text
         steps = re.findall("(?m)^  (?:novakmsctl (.*)|# Commit.*)", text)
         assert [" ".join(step.split()[1:3]) or "deploy" for step in steps] == [
-            "pin --cluster", *["key rotate"] * 2, "deploy", *["key activate"] * 2, "deploy",
+            "pin --app", *["key rotate"] * 2, "deploy", *["key activate"] * 2, "deploy",
             *["key retire"] * 2, "deploy"]
         commands = [step for step in steps if step]
         commands[-2:] = commands[-1], commands[-2]  # The former wallet may stay.
