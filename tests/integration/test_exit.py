@@ -275,6 +275,20 @@ def test_nothing_secret_is_written_unasked_and_no_file_is_replaced(tmp_path: Pat
         assert "is not replaced" in SAMPLE.run(line, "--out", out, code=OTHER).stderr
 
 
+def test_every_stored_wallet_is_listed(tmp_path: Path) -> None:
+    values = {b"app/bad": b"text", b"app/main": b"0x" + 32 * b"11", b"conflict/ab/main": 32 * b"\x11"}
+    body = b"".join(record(FIRST, 7, b"wallet/eth/%s/private_key" % k, v) for k, v in values.items())
+    kit = make(tmp_path, 7, *write_shares(tmp_path, FIRST), *saved(tmp_path, backup_parts(FIRST, body)))
+    assert [row["address"] for row in kit.json()["wallets"]] == [None, *2 * [address_of(32 * "11")]]
+    assert kit.get("wallet") == 32 * "11"
+
+
+def test_a_variable_changes_no_derived_key_unnoticed() -> None:
+    for kdf in "nova-v1", "nova-v2":
+        done = SAMPLE.run("derive disk --out /dev/stdout", env={"NOVAKMS_KDF": kdf})
+        assert ("warning" in done.stderr) == (done.stdout.strip() != PRINTED["derived"])
+
+
 def test_a_list_of_users() -> None:
     ids = ["ada", "a b:c#d%", "zoë", 300 * "x", ' "odd"\n']
     text = "\ufeff" + "\r\n".join([*ids[:-1], "", json.dumps(ids[-1])])

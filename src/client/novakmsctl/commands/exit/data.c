@@ -31,9 +31,12 @@ enum ctl_exit exit_item_derive(struct exit_opened *x) {
         return EXIT_FAIL(USAGE, "without --app, derive needs the --kdf and the --generation that "
                                 "the application used.");
     }
-    const bool is_v2 = o->kv.has_kdf ? o->kv.kdf == NOVAKMS_KDF_NOVA_V2
-                                     : x->app.derive_kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2;
+    const bool file_has_v2 = x->app.derive_kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2;
+    const bool is_v2 = o->kv.has_kdf ? o->kv.kdf == NOVAKMS_KDF_NOVA_V2 : file_has_v2;
     const char *kdf = is_v2 ? "nova-v2" : "nova-v1";
+    if (x->app.is_bound && is_v2 != file_has_v2) {
+        ctl_warn("warning: --kdf or NOVAKMS_KDF selects %s, unlike the application file.", kdf);
+    }
     const uint32_t generation =
         o->generation.is_given ? o->generation.number : x->app.derive_generation;
     const size_t len = o->kv.length == 0 ? DERIVED_BYTES_DEFAULT : o->kv.length;

@@ -180,14 +180,16 @@ enum ctl_exit exit_item_key(struct exit_opened *x) {
 
 /* ---- Stored wallets ---- */
 
-/* As on a node, the private key decides the address, and the stored address is ignored. */
+/* As on a node, the private key decides the address, and the stored address is ignored. The agent also
+ * signs with a key in hex. */
 static bool read_wallet(struct span value, struct exit_key *key) {
     key->named.type = NAMED_KEY_SECP256K1;
-    return value.len == sizeof(key->bytes) &&
-           span_copy(value, key->bytes, sizeof(key->bytes)).err == E_OK &&
-           eth_point_of_key(&(struct secret){ key->bytes, sizeof(key->bytes) },
-                            key->named.public_key)
-                   .err == E_OK;
+    const struct rc rc = value.len == sizeof(key->bytes)
+                             ? span_copy(value, key->bytes, sizeof(key->bytes))
+                             : hex_decode(text_trim(value), key->bytes, sizeof(key->bytes));
+    return rc.err == E_OK && eth_point_of_key(&(struct secret){ key->bytes, sizeof(key->bytes) },
+                                              key->named.public_key)
+                                     .err == E_OK;
 }
 
 enum ctl_exit exit_item_wallet(struct exit_opened *x) {
@@ -260,16 +262,17 @@ static enum ctl_exit list_wallet(struct exit_opened *x, const struct kit_record 
     struct public_texts texts = { 0 };
     char name[4 * STORE_KEY_BYTES_MAX + 1];
     if (!span_has_prefix(record->name, SPAN_LIT(WALLETS_PREFIX)) ||
-        !span_equal(text_find(record->name, WALLET_SUFFIX), SPAN_LIT(WALLET_SUFFIX)) ||
-        !read_wallet(record->value, &key)) {
+        !span_equal(text_find(record->name, WALLET_SUFFIX), SPAN_LIT(WALLET_SUFFIX))) {
         return CTL_DONE;
     }
-    CTL_TRY(describe(x->o, &key.named, &texts));
+    const bool is_key = read_wallet(record->value, &key);
+    CTL_TRY(is_key ? describe(x->o, &key.named, &texts) : CTL_DONE);
     (void)text_escape(record->name, name, sizeof(name));
     if (!x->o->json) {
-        printf("wallet %s %s\n", name, texts.address);
+        printf("wallet %s %s\n", name, is_key ? texts.address : "(not a private key)");
     }
-    return append(x, "wallets", json_pack("{s:s,s:s}", "key", name, "address", texts.address));
+    return append(x, "wallets",
+                  json_pack("{s:s,s:s?}", "key", name, "address", or_null(texts.address)));
 }
 
 static enum ctl_exit list_record(struct exit_opened *x, const struct kit_record *record) {
