@@ -177,8 +177,8 @@ def check_kernel(blobs: eif_pack.Blobs) -> Check:
 def check_blobs(blobs: eif_pack.Blobs, config: Configuration, options: argparse.Namespace) -> Check:
     path, own = options.config / configuration.BLOBS, eif_pack.hashes(blobs)
     if config.blobs is None:
-        problems = [f"{path} is missing: ask for the folder as it is after the operator's build"]
-        return verdict("blobs", problems * options.verifies, f"not compared; this build writes {path}")
+        return Check("blobs", FAILED, [
+            f"{path} is missing: ask for the folder as it is after the operator's build"])
     problems = shorten([f"{name}: yours is {own.get(name, 'missing')}, the folder's "
                         f"{config.blobs.get(name, 'missing')}" for name in differing(config.blobs, own)])
     advice = ("the blobs can read every key, so never take the operator's" if options.verifies else
@@ -366,6 +366,7 @@ def save(record: Record, image: Path, config: Configuration | None, options: arg
     if config and config.blobs is None:
         text = "".join(f"{digest}  {name}\n" for name, digest in record.blobs.items())
         enclave_record.replace(options.config / configuration.BLOBS, text.encode())
+        say(f"Recorded the blobs' hashes in {options.config / configuration.BLOBS}.")
     enclave_record.save(record, image, options.out)
     if options.verifies:
         print_rule(record.trusts)
@@ -390,7 +391,8 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
         checks.append(kernel)
     elif kernel.result != OK:
         print("warning: the kernel is fit only for a self-test: " + ". ".join(kernel.notes))
-    checks += [check_blobs(blobs, config, options)] if config else []
+    if config and (options.verifies or config.blobs is not None):
+        checks.append(check_blobs(blobs, config, options))
     if options.verifies:
         reviewed = repository.resolve(options.reviewed or "HEAD", options.remote or "origin")
         checks.append(check_code(repository, reviewed, commit, previous))

@@ -112,8 +112,11 @@ RC ctl_document_append(struct ctl_document *d, struct span line) {
 
 RC ctl_document_set(struct ctl_document *d, const char *name, const char *value) {
     struct entry entry = { 0 };
-    char line[2048];
-    ENSURE(snprintf(line, sizeof(line), "%s=%s", name, value) < (int)sizeof(line), TOO_BIG);
-    return find(d, name, &entry) ? ctl_document_splice(d, entry.line, span_str(line))
-                                 : ctl_document_append(d, span_str(line));
+    uint8_t bytes[2048];
+    struct writer line = { bytes, 0, sizeof(bytes) };
+    TRY(write_span(&line, span_str(name)));
+    TRY(write_u8(&line, '='));
+    TRY(write_span(&line, span_str(value)));
+    return find(d, name, &entry) ? ctl_document_splice(d, entry.line, writer_span(&line))
+                                 : ctl_document_append(d, writer_span(&line));
 }

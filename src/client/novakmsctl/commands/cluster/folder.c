@@ -21,10 +21,11 @@
 
 /* A path that is too long becomes empty, so that every use of it fails. */
 static void join(char out[static PATH_MAX], struct span stem, const char *name) {
-    if (snprintf(out, PATH_MAX, "%.*s.config%s", (int)stem.len, (const char *)stem.ptr, name) >=
-        PATH_MAX) {
-        out[0] = '\0';
-    }
+    struct writer path = { (uint8_t *)out, 0, PATH_MAX - 1 };
+    const bool fits = write_span(&path, stem).err == E_OK &&
+                      write_span(&path, SPAN_LIT(".config")).err == E_OK &&
+                      write_span(&path, span_str(name)).err == E_OK;
+    out[fits ? path.len : 0] = '\0';
 }
 
 const struct ctl_folder *ctl_folder_find(const char *cluster_path) {
