@@ -85,7 +85,7 @@ def test_a_folder_is_deployed_and_upgraded_without_a_commit(plain: World) -> Non
 def test_a_weaker_rule_needs_a_review_and_the_custodians_own_pin(plain: World) -> None:
     operator, custodian = plain.operator, plain.custodian
     operator.edit(ENV, "HASH=", f"HASH={PIN}")
-    custodian.accept(*send(plain))
+    custodian.accept(*send(plain), "--pin", PIN)
     operator.edit(LIST, "strict on\n", f"strict on\nreviewed 3\ndetached {OTHER}\n")
     asked = send(plain)
     report = custodian.run(*asked, status=3)
@@ -96,6 +96,17 @@ def test_a_weaker_rule_needs_a_review_and_the_custodians_own_pin(plain: World) -
     operator.write(LIST, "approval on\n" + LISTED)
     report = custodian.run(*send(plain), "--pin", PIN, status=3)
     assert "- strict on\n+ strict off" in report and "remark strict is off" in report
+
+
+def test_no_review_replaces_the_custodians_pin(plain: World) -> None:
+    write_folder(plain.operator.path, {ENV: FOLDER[ENV].replace("HASH=", f"HASH={PIN}")})
+    plain.custodian.accept(*send(plain), "--pin", PIN)
+    for pin, line in (OTHER, f"detached {PIN}"), (OTHER, ""), ("", ""):
+        write_folder(plain.operator.path, {ENV: FOLDER[ENV].replace("HASH=", f"HASH={pin}"),
+                                           LIST: FOLDER[LIST] + line})
+        asked = send(plain)
+        asked += ["--accept", re.findall(r"--accept (0x\w+)", plain.custodian.run(*asked, status=3))[0]]
+        assert "Not checked: pin." in plain.custodian.run(*asked, status=3)
 
 
 def test_a_folder_for_another_registry_is_never_verified(plain: World, tmp_path: Path) -> None:

@@ -423,7 +423,8 @@ def run(repository: Repository, options: argparse.Namespace, work: Path) -> int:
         checks.append(check_protections(built, record))
     checks += check_identity(record, identity, previous, options)
     checks += [check_measurement(record, options.measurement, theirs)] if options.measurement else []
-    checks += pin_checks(record.trusts, options.pin) if options.pin or options.verifies else []
+    if options.pin or options.verifies:
+        checks += pin_checks(record.trusts, previous.trusts if previous else None, options.pin)
     checks += [check_review(record, previous, options)] if options.verifies else []
     if status := conclude(checks, refusal):
         results = {check[:2] for check in checks}

@@ -55,7 +55,7 @@ def of_generations(trusts: trust_roots.Roots) -> list[str]:
         return ["strict is off, so the cluster's owner can start a branch from a retired secret"]
     notes = [f"reviewed {number} voids each child of the pin up to that entry: the pin must be the "
              "newest real generation" for number in trusts.get("reviewed", []) if number != "0"]
-    return notes + [f"detached {value} must be a generation in your own records"
+    return notes + [f"detached {value} must be in your own records, and must not be your newest"
                     for value in trusts.get("detached", [])]
 
 

@@ -48,14 +48,17 @@ def check_cluster(roots: trust_roots.Roots, old: trust_roots.Roots) -> Check:
     return verdict("cluster", problems, "the chain and the contracts of the previous image")
 
 
-def pin_checks(roots: trust_roots.Roots, expected: str | None) -> list[Check]:
+def pin_checks(roots: trust_roots.Roots, old: trust_roots.Roots | None,
+               expected: str | None) -> list[Check]:
+    """Only a new cluster's strict rule needs no --pin. Any other overrides what the chain says."""
     if expected:
         problems = [] if roots.get("pin") == [expected] else [f"the node does not pin {expected}"]
         return [verdict("pin", problems, expected)]
-    if roots.get("reviewed", ["0"]) == ["0"]:
+    rule = trust_roots.strict_rule(roots)
+    if rule == "off" or (rule == "none,0" and not (old and old.get("pin"))):
         return []
     return [Check("pin", NOT_CHECKED, [
-        'with an outdated pin, "reviewed" would give a retired secret its authority back',
+        "a false, outdated or removed pin could give a retired secret its authority back",
         "add --pin with the newest generation in your own records"])]
 
 
