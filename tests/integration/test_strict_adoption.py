@@ -15,8 +15,9 @@ from harness import ROOT
 from scenario import await_status, members, plain_devnet, run, status
 from devnet_custody import COUNT, GIVERS
 from devnet_example import create_app, declare_keys
-from devnet_folder import configuration, rule
+from devnet_folder import rule  # It makes the release's modules importable.
 from devnet_people import GIVE, OWNER, SYNC, People, Step
+import configuration
 
 OLD_NODE = os.environ.get("NOVA_OLD_NODE")
 RELEASE = "d4b7c48f"

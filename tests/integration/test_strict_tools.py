@@ -40,6 +40,13 @@ def advice(done: Done) -> str:
     return str(said)
 
 
+def set_beside_a_silent_node(site: Site, code: int) -> Done:
+    with held_address() as silent:
+        return site.users[0].run("secret", "set", "NAME", "1", "--app-id", SAMPLE_APP_ID, "--server",
+                                 f"{site.cluster.node(1)['url']},{silent}", "--identity",
+                                 site.net.dir / "owner.key", code=code)
+
+
 def test_an_anchor_stays_strict_until_its_owner_says_off(site: Site, tmp_path: pathlib.Path) -> None:
     user = User(site.world, tmp_path)
     user.anchor("add", CODE, RULE, f"{OTHER},3,{CODE}")
@@ -52,8 +59,9 @@ def test_an_anchor_stays_strict_until_its_owner_says_off(site: Site, tmp_path: p
         user.run("anchor", "add", *words, code=2)
     user.anchor("add", OTHER, RULE, "off")
     user.anchor("add", site.world.measurement(1))
-    assert "lacks its rule" in user.fetch().stderr
-    assert set(rules(user).values()) == {None}  # The node's report has not entered it.
+    assert "lacks its rule" in user.run("custodian", "sync", *user.key, "--out", "shares", code=1).stdout
+    user.run("anchor", "add", CODE, code=1)
+    assert set(rules(user).values()) == {None}  # The node's rule has not entered it.
 
 
 def test_going_back_needs_the_option(site: Site, tmp_path: pathlib.Path) -> None:
@@ -75,13 +83,11 @@ def test_older_shares_are_obsolete_only_after_finality(site: Site) -> None:
 
 
 def test_a_second_child_disturbs_nobody(site: Site) -> None:
-    user, node = site.users[0], site.cluster.node(1)
+    user = site.users[0]
     site.append_wrong(2, site.world.hash)
     site.until(1, "it has read the entry", lambda state: state.entry_count == 2)
     advice(user.run("recovery", "check", *user.key, "shares"))
-    with held_address() as silent:
-        advice(user.run("secret", "set", "NAME", "1", "--app-id", SAMPLE_APP_ID, "--server",
-                        f"{node['url']},{silent}", "--identity", site.net.dir / "owner.key"))
+    advice(set_beside_a_silent_node(site, code=0))
     user.run("app", "init", "--new", "--cluster", site.net.state["cluster_file"],
              "--app-id", SAMPLE_APP_ID)
     assert site.cluster.page(1)["node"]["statement_signers"]["1"].lower() in (
@@ -106,6 +112,7 @@ def test_a_wrong_entry_is_left_to_the_custodians(site: Site) -> None:
                  site.owner(1, "rotate", "--skip", "3", "--yes", code=1)):
         assert "wrong-entry.md" in advice(done)
     advice(user.run("recovery", "status"))
+    assert "nothing was sent" in advice(set_beside_a_silent_node(site, code=1))
     assert "--void-through" in user.run("approve", "--final-generation", newest(site).hex(), "--yes",
                                         *user.key, code=2).stderr
     assert "is retired" in site.declare(user, site.world.hash, 3, code=4).stderr

@@ -379,7 +379,6 @@ static bool add_entry(struct ctl_anchor *anchor, const uint8_t *measurement, uin
         return false;
     }
     uint64_t *until = &anchor->until_unix_s[idx];
-    const bool was_lasting = idx < anchor->accepted.count && *until == 0;
     if (strict.is_given || idx == anchor->accepted.count) {
         anchor->rules[idx] = strict.rule;
     }
@@ -390,7 +389,7 @@ static bool add_entry(struct ctl_anchor *anchor, const uint8_t *measurement, uin
     } else if (until_unix_s == 0 || (*until != 0 && until_unix_s > *until)) {
         *until = until_unix_s;
     }
-    if (*until == 0 && (strict.is_given || !was_lasting)) {
+    if (until_unix_s == 0 && (strict.is_given || anchor->rules[idx] != NULL)) {
         anchor->has_seen_strict = anchor->rules[idx] != NULL;
     }
     return true;
@@ -433,6 +432,7 @@ static bool change_entry(struct ctl_anchor *anchor, const struct ctl_anchor_chan
     case CTL_ANCHOR_CONFIRM:
         return !lapses || add_entry(anchor, measurement, 0, change->strict);
     case CTL_ANCHOR_SEE_APPROVAL:
+    case CTL_ANCHOR_SEE_STRICT:
         break;
     }
     return true;
@@ -472,6 +472,7 @@ static bool change_file(const char *path, const struct ctl_anchor_change *change
     bool ok = read_file(path, anchor);
     anchor->has_seen_approval =
         anchor->has_seen_approval || change->kind == CTL_ANCHOR_SEE_APPROVAL;
+    anchor->has_seen_strict = anchor->has_seen_strict || change->kind == CTL_ANCHOR_SEE_STRICT;
     for (size_t i = 0; ok && i < change->measurements.count; i++) {
         ok = change_entry(anchor, change, change->measurements.at[i]);
     }

@@ -25,7 +25,7 @@ struct ctl_anchor {
     bool is_set; /* Stays true when the last entry is removed, and no node is accepted then. */
     bool has_seen_approval;
     bool
-        has_seen_strict; /* It outlasts the strict entries, until code without a rule is added for good. */
+        has_seen_strict; /* It outlasts the strict entries, until `anchor add --strict-rule off`. */
     struct client_measurements accepted;
     /* For each entry: when the approval that added it expires. 0: the entry does not lapse. */
     uint64_t until_unix_s[CLIENT_MEASUREMENT_COUNT_MAX];
@@ -68,6 +68,7 @@ struct ctl_anchor_change {
         CTL_ANCHOR_WITHDRAW, /* Removes such entries. */
         CTL_ANCHOR_CONFIRM,  /* Makes such entries permanent. */
         CTL_ANCHOR_SEE_APPROVAL,
+        CTL_ANCHOR_SEE_STRICT,
     } kind;
     struct client_measurements measurements;
     uint64_t until_unix_s;

@@ -68,7 +68,13 @@ static bool is_inconclusive(const struct ctl_nodes *nodes) {
     return has_silent;
 }
 
-static const char *finding(enum ctl_lines lines) {
+static const char *finding(const struct ctl_nodes *nodes, enum ctl_lines lines) {
+    for (size_t i = 0; lines == CTL_LINES_UNKNOWN && i < nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        if (view != NULL && view->strict != NULL && view->n_missing > 0) {
+            return "some nodes did not respond, the others may use a retired generation";
+        }
+    }
     return lines == CTL_LINES_FORKED ? "the cluster has forked"
                                      : "some nodes did not respond, so a fork cannot be ruled out";
 }
@@ -179,7 +185,7 @@ enum ctl_exit ctl_require_one_branch(const struct ctl_options *o, struct novakms
     if (lines >= CTL_LINES_UNKNOWN) {
         ctl_complain(
             "%s, and the data could reach the wrong line: nothing was sent. " NAME_THE_LINE,
-            finding(lines));
+            finding(o->compared, lines));
         return CTL_OTHER;
     }
     (void)restrict_to_compared(o->compared, NULL, client);
@@ -190,6 +196,6 @@ void ctl_warn_of_branches(const struct ctl_options *o, const struct novakms *cli
     const enum ctl_lines lines = compare(o, client);
     if (lines >= CTL_LINES_UNKNOWN) {
         ctl_warn("warning: %s, and this command has reached only one line. " NAME_THE_LINE,
-                 finding(lines));
+                 finding(o->compared, lines));
     }
 }

@@ -46,11 +46,11 @@ bool ctl_holds_all(const rotation_view *keeper, const rotation_view *view) {
     return is_held;
 }
 
-/* Returns true if another entry could be the real one. For a strict node, no other entry counts. A node does not
- * report an entry below its newest generation as missing, so its line is counted. */
+/* Returns true if another entry could be the real one. For a strict node, only a missing entry can. Other nodes do not
+ * report an entry below their newest generation as missing, so their line is counted. */
 static bool may_be_astray(const rotation_view *view) {
     if (view->strict != NULL) {
-        return false;
+        return view->n_missing > 0;
     }
     uint32_t count = 0;
     for (size_t i = 0; i < view->n_held; i++) {

@@ -13,6 +13,9 @@
     "Add --strict-rule RULE, as your own verification of the build has printed it. " \
     "`--strict-rule off` "                                                           \
     "accepts a build without \"strict on\", in which KMSRegistry's owner can fork the cluster."
+#define CTL_NO_RULE_TEXT                                                                           \
+    "this build is strict, but your anchor lacks its rule. Record it with `novakmsctl anchor add " \
+    "0xMEASUREMENT --strict-rule RULE`, from your own verification."
 #define CTL_WRONG_ENTRY_PAGE "docs/operators/runbooks/wrong-entry.md"
 
 /* The value of --strict-rule. */

@@ -67,6 +67,12 @@ static enum ctl_exit ask_signers(const struct ctl_options *o, const struct origi
                                  struct ctl_signers *out) {
     if (o->signer == NULL) {
         CTL_TRY(ctl_signers_ask(o, origin, out));
+        if (out->is_forked && out->is_strict) {
+            ctl_complain(
+                "the nodes say that an entry on chain does not count. Add --measurement to believe "
+                "them, or pass the signer of the last real rotation as --signer 0x...");
+            return CTL_PERMISSION;
+        }
         if (out->is_forked) {
             ctl_complain(
                 "the chain has two branches of the master secret, and an attacker may have made "

@@ -337,6 +337,7 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
         return CTL_DONE;
     }
     const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
+    signers->is_strict = view != NULL && view->strict != NULL && !ctl_trust_is_chosen(o->trust);
     signers->is_forked =
         code == CTL_DONE && ctl_signers_is_forked(&chain.generations.latest,
                                                   chain.cluster.secret_hash, signers->newest);

@@ -346,8 +346,8 @@ static enum ctl_exit read_claim(const struct ctl_options *o, struct decision *d)
     }
     const struct custody_share share = ctl_share_describe(&file.fields, &file.lineage);
     if (o->approve.void_through != 0 && custody_replaces(&share, d->claim.measurement)) {
-        ctl_warn("warning: your share is of a later generation. If that rotation was completed, "
-                 "submit the share instead: this declaration would void its keys.");
+        ctl_warn("warning: your share is of a later generation. If an entry on chain has its hash, "
+                 "even of an abandoned rotation, submit the share first: nodes may have used it.");
     }
     d->has_cluster = true;
     d->claim.chain_id = file.fields.chain_id;

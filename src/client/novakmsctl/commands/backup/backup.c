@@ -458,14 +458,15 @@ static bool may_be_of_other_branch(const struct taking *t) {
 static void warn_of_result(const struct taking *t) {
     const struct ctl_destination *to = &t->to;
     bool is_comparable = is_proven(&to->part.header) && is_proven(&to->old.header);
-    if (to->kept[0] != '\0' && to->is_forked) {
+    if (to->kept[0] != '\0' && to->is_forked && t->taker.o->signer == NULL) {
         ctl_warn("the previous file is kept as %s: the cluster may have forked, and a backup has "
                  "only one branch's data. See docs/operators/runbooks/generations.md.",
                  to->kept);
     } else if (to->kept[0] != '\0') {
         ctl_warn("the previous file is kept as %s: %s.", to->kept,
-                 is_comparable ? "it is from another history of the cluster's data"
-                               : "it may hold data that the new file lacks");
+                 is_comparable && !to->is_forked
+                     ? "it is from another history of the cluster's data"
+                     : "it may hold data that the new file lacks");
     }
     if (to->part.header.version == BACKUP_VERSION_1) {
         ctl_warn(

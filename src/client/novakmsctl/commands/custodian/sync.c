@@ -50,6 +50,7 @@ struct sync {
     json_t *dropped;
     bool lapses;      /* The share's code has an entry that lapses, and nobody vouches for it. */
     bool awaits_code; /* A live version has such an entry, which only an old node can confirm. */
+    bool lacks_rule;  /* The share's code is strict, but its entry is not. */
     bool keeps_revoked;
     bool has_warned;  /* Of the revoked code. */
     bool keeps_older; /* At the last successful fetch, older shares were not obsolete yet. */
@@ -286,6 +287,8 @@ static enum ctl_exit fetch_and_check(struct sync *s) {
     s->lapses = false;
     s->is_ready = false;
     CTL_TRY(fetch_and_confirm(s));
+    s->lacks_rule = ctl_recovery_generations(s->receipt.node)->is_strict &&
+                    ctl_trust_rule(o, s->receipt.node->measurement) == NULL;
     s->lapses = ctl_trust_lapses(o->trust, s->receipt.node->measurement);
     if (s->lapses) {
         return CTL_OTHER;
@@ -334,6 +337,8 @@ static void conclude(struct sync *s) {
             s->options.trust->anchor.has_seen_strict ? " Add its --strict-rule RULE." : "");
     } else if (s->lapses) {
         SAY(s, "Decide: " CTL_UNVOUCHED_TEXT);
+    } else if (s->lacks_rule) {
+        SAY(s, "Decide: " CTL_NO_RULE_TEXT);
     } else if (obsolete_count > 0) {
         SAY(s,
             "Decide: destroy the obsolete shares above, with all their copies, " CTL_COPY_FIRST_TEXT
@@ -384,7 +389,8 @@ static void print_tasks(const struct sync *s) {
 }
 
 static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
-    const json_t *obsolete = s->is_ready && !s->receipt.has_forked ? s->receipt.obsolete : NULL;
+    const json_t *obsolete =
+        s->is_ready && !s->receipt.has_forked && !s->lacks_rule ? s->receipt.obsolete : NULL;
     if (!s->is_ready && !s->needs_decision) {
         return code;
     }

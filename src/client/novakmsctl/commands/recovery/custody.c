@@ -63,9 +63,13 @@ enum ctl_exit ctl_custody_check_rule(const struct ctl_options *o, const struct c
         return CTL_PERMISSION;
     }
     if (claims_rule && !has_rule && o->trust->source == CTL_TRUST_ANCHOR) {
-        ctl_warn("warning: this build is strict, but your anchor lacks its rule. Record it with "
-                 "`novakmsctl anchor add 0xMEASUREMENT --strict-rule RULE`, from your own "
-                 "verification.");
+        const struct ctl_anchor_change change = { .kind = CTL_ANCHOR_SEE_STRICT };
+        ctl_warn("warning: " CTL_NO_RULE_TEXT);
+        /* As with approval, a failure is only a warning. */
+        if (!o->trust->anchor.has_seen_strict &&
+            !ctl_anchor_change(o, &o->trust->cluster, &change, &o->trust->anchor)) {
+            ctl_warn("warning: later commands will not know that this cluster is strict.");
+        }
     }
     return CTL_DONE;
 }

@@ -23,6 +23,6 @@ enum ctl_exit ctl_custody_refuse(const char *reason);
 
 struct ctl_node;
 /* Checks what the custodian has recorded about "strict on" for a node's code, before a share comes from or goes to
- * that node. The node's own claim can only cause a refusal or a warning. */
+ * that node. The node's own claim can only make this and later checks stricter. */
 enum ctl_exit ctl_custody_check_rule(const struct ctl_options *o, const struct ctl_node *node,
                                      const uint8_t *measurement);
