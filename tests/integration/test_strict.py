@@ -36,6 +36,7 @@ def test_a_strict_production_build_has_no_code_for_branches() -> None:
 def test_a_node_restarts_while_a_wrong_entry_stands(site: Site) -> None:
     other = site.add()
     site.cluster.await_voters()
+    site.insist(1, "backup", site.directory / "backup", "--measurement", site.world.measurement(1))
     site.append_wrong(1, site.world.hash)
     site.until(1, "it has read the entry", lambda state: state.strict.blocking_entry == 1)
     with fails(FAILED_PRECONDITION, "skips no entry"):
@@ -46,10 +47,11 @@ def test_a_node_restarts_while_a_wrong_entry_stands(site: Site) -> None:
     site.cluster.await_voters()
     with fails(UNAVAILABLE, "has a later entry"):
         site.world.approvals(other)
+    assert "exports nothing under a retired one" in site.owner(
+        1, "backup", site.directory / "refused", "--unproven", code=None).stderr
 
 
 def test_shares_alone_do_not_pass_a_wrong_entry(site: Site) -> None:
-    site.insist(1, "backup", site.directory / "backup", "--measurement", site.world.measurement(1))
     site.append_wrong(2, b"\1" * 32)
     site.lose(1, 2)
     site.give(site.add())

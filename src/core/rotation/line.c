@@ -2,14 +2,19 @@
 /* Traces the line of generations through the entries on chain (line.h). */
 #include "rotation/line.h"
 
+/* The contract refuses a repeated hash, but does not know the root's. Such an entry would make a retired secret the
+ * newest. */
+static bool is_child(const struct generation_entry *entry, const uint8_t *root,
+                     const uint8_t *parent) {
+    return generation_hash_equal(entry->parent_hash, parent) &&
+           !generation_hash_equal(entry->hash, root);
+}
+
 uint32_t rotation_line_child(const struct generation_list *chain,
                              const uint8_t root[static GENERATION_HASH_BYTES],
                              const uint8_t parent[static GENERATION_HASH_BYTES], uint32_t after) {
     for (uint32_t i = after; i < chain->count; i++) {
-        /* The contract refuses a repeated hash, but does not know the root's. Such an entry would make a
-         * retired secret the newest. */
-        if (generation_hash_equal(chain->at[i].parent_hash, parent) &&
-            !generation_hash_equal(chain->at[i].hash, root)) {
+        if (is_child(&chain->at[i], root, parent)) {
             return i + 1;
         }
     }
@@ -20,8 +25,22 @@ bool rotation_line_is_final(const struct generation_list *chain,
                             const uint8_t root[static GENERATION_HASH_BYTES],
                             const uint8_t hash[static GENERATION_HASH_BYTES],
                             uint32_t last_voided) {
-    return last_voided >= 1 && last_voided <= chain->count &&
-           rotation_line_child(chain, root, hash, last_voided) == 0;
+    const uint8_t *descendants[GENERATION_MAX + 1] = { hash };
+    size_t count = 1;
+    for (uint32_t i = 0; i < chain->count; i++) {
+        bool is_descendant = false;
+        for (size_t k = 0; k < count && !is_descendant; k++) {
+            is_descendant = is_child(&chain->at[i], root, descendants[k]);
+        }
+        /* A voided entry that gets a child may have come into use after all. */
+        if (is_descendant && i >= last_voided) {
+            return false;
+        }
+        if (is_descendant) {
+            descendants[count++] = chain->at[i].hash;
+        }
+    }
+    return last_voided >= 1 && last_voided <= chain->count;
 }
 
 /* Marks the entry with that hash and its ancestors, unless they have a role. Returns false, without a change, if

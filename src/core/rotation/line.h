@@ -46,7 +46,7 @@ uint32_t rotation_line_child(const struct generation_list *chain,
                              const uint8_t parent[static GENERATION_HASH_BYTES], uint32_t after);
 
 /* Returns true if the chain allows the custodians' declaration that the generation with that hash is final, and
- * that its children up to the entry last_voided are void: that entry exists, and no child follows it. A declaration
+ * that its descendants up to the entry last_voided are void: that entry exists, and none follows it. A declaration
  * never changes the line, so it lets no other entry count. */
 bool rotation_line_is_final(const struct generation_list *chain,
                             const uint8_t root[static GENERATION_HASH_BYTES],

@@ -187,7 +187,7 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
 
 bool rotation_is_behind(const struct rotation *r) {
     for (uint32_t number = 1; number <= r->chain.count; number++) {
-        if ((number > r->served_count || r->was_ready_elsewhere[number]) &&
+        if ((rotation_is_strict(r) || number > r->served_count || r->was_ready_elsewhere[number]) &&
             rotation_is_missing(r, number)) {
             return true;
         }

@@ -220,7 +220,7 @@ RC rotation_skip(struct rotation *r, uint32_t number,
  * generation in use, or the node knows a later generation to be real. */
 RC rotation_check_final(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                         uint32_t last_voided, struct status *why);
-/* Voids the later entries, for as long as that generation is the newest in use. On a strict node, a child after
+/* Voids the later entries, for as long as that generation is the newest in use. On a strict node, a descendant after
  * last_voided or a change of the entries up to it also ends the declaration. Call it only when a threshold of
  * custodians has named both values to this node. Fails like rotation_check_final. */
 RC rotation_declare_final(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
@@ -285,5 +285,6 @@ const struct rotation_held *rotation_report_holds(const struct rotation_report *
                                                   const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the chain or a member has shown a newer generation than this node uses, and the owner has
  * not skipped it. The node then exports nothing. An entry among the first served_count is taken for a mistake,
- * because a majority has served without it, unless a member had a generation with that number ready. */
+ * because a majority has served without it, unless a member had a generation with that number ready. A strict
+ * node makes no such exception, because the owner can give any node a majority. */
 bool rotation_is_behind(const struct rotation *r);

@@ -46,8 +46,8 @@ static RC check_final(const struct rotation *r, const uint8_t *hash, uint32_t la
     }
     if (!rotation_line_is_final(&r->chain, r->own.root, hash, last_voided)) {
         return FAIL(why, INVALID,
-                    "entry %u is not confirmed, or a later entry names that generation as its "
-                    "parent; this node has read %zu entries",
+                    "entry %u is not confirmed, or a later entry descends from that generation; "
+                    "this node has read %zu entries",
                     last_voided, r->chain.count);
     }
     return OK;

@@ -138,6 +138,8 @@ static void test_a_declaration_permits_everything_but_a_rotation(void **state) {
     start_strict(&a, 0, no_review);
     assert_ok(give(&a, 0));
     assert_false(a.r.own.is_complete || has_authority(&a));
+    a.r.served_count = chain.count;
+    assert_true(rotation_is_behind(&a.r));
     assert_err(rotation_declare_final(&a.r, hashes[0], 0, &why), INVALID);
     assert_err(rotation_declare_final(&a.r, hashes[0], 1, &why), INVALID);
     assert_err(rotation_declare_final(&a.r, hashes[0], 3, &why), INVALID);
@@ -169,13 +171,26 @@ static void test_a_declaration_voids_only_the_entries_that_it_saw(void **state) 
     add_entry(WRONG, 0);
     start_strict(&a, 0, no_review);
     assert_ok(rotation_declare_final(&a.r, hashes[0], 1, &why));
-    add_entry(2, WRONG);
+    add_entry(2, WRONG + 1);
     rotation_note_chain(&a.r, &chain);
     assert_true(has_authority(&a));
     chain.count = 0;
     add_entry(1, 0);
     rotation_note_chain(&a.r, &chain);
     assert_false(has_authority(&a));
+}
+
+static void test_a_child_of_a_voided_entry_ends_the_declaration(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    start_strict(&b, 0, no_review);
+    assert_ok(rotation_declare_final(&b.r, hashes[0], 1, &why));
+    rotate(&a, 2);
+    rotation_note_chain(&b.r, &chain);
+    assert_false(has_authority(&b));
+    assert_true(rotation_is_behind(&b.r));
+    assert_err(rotation_declare_final(&b.r, hashes[0], 1, &why), INVALID);
+    assert_ok(rotation_declare_final(&b.r, hashes[0], 2, &why));
 }
 
 static void test_shares_bring_back_a_voided_generation(void **state) {
@@ -260,7 +275,8 @@ static void test_no_rotation_takes_a_reviewed_number(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[9 + TEST_ROWS(rows)] = {
+    struct CMUnitTest tests[10 + TEST_ROWS(rows)] = {
+        cmocka_unit_test_setup(test_a_child_of_a_voided_entry_ends_the_declaration, setup),
         cmocka_unit_test_setup(test_a_second_child_is_refused_and_blocks_nothing, setup),
         cmocka_unit_test_setup(test_an_unused_secret_off_the_line_is_wiped, setup),
         cmocka_unit_test_setup(test_a_declaration_permits_everything_but_a_rotation, setup),
