@@ -424,12 +424,15 @@ def test_an_old_block_proves_no_state(net: PlainDevnet, alice: Person) -> None:
 
     app = alice.create()
     alice.send(alice.allow(app, b"code"))
+    alice.send(alice.allow(app, b"removed"))
+    alice.send(alice.revoke(2, "--app-id", app))
+    (alice.home / "pcrs.json").write_text(TEXT)
     with provide(alice.url) as provider:
         provider.rule, alice.env["NOVAKMS_RPC_URL"] = behind, provider.url
-        done = alice.revoke(1, "--app-id", app, "--safe-file", "batch.json")
+        done = alice.revoke(2, 1, "--app-id", app, "--safe-file", "batch.json")
         assert "cast send" in done.stdout and "later changes are missing" in done.stderr
         batch = (alice.home / "batch.json").read_text()
-        own = "transfer none", "delay 0", "revoke 2", f"allow pcrs.json --role {ROLE}"
+        own = "transfer none", "delay 0", "revoke 3", f"allow pcrs.json --role {ROLE}"
         for line in (*(f"{line} --app-id {app}" for line in own), f"suspend {app}", "serve 999",
                      "registrar none", f"create --owner {alice.address}"):
             done = alice.app(*line.split(), "--safe-file", "batch.json", code=5)
@@ -639,16 +642,26 @@ def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path)
     alice.app("key", "add", "later", "--type", "age")  # An edit keeps the note.
     alice.app("check")
 
+    alice.send(mallory.allow(app, b"briefly"))
+    alice.send(alice.revoke(3))
+    assert "the removed grant 3 " in problems("app.eif")
+    alice.app("check", "app.eif", mallory.home / "pcrs.json")
+    for sliding in "1h", "2099-01-01":
+        alice.app("check", "--losses-before", sliding, code=2)
+
+    assert "is only 0s" in problems("--delay", "2d")
     alice.app("delay", "2d", *alice.sender)
+    alice.app("delay", "1h", *alice.sender)
+    alice.app("check", "--delay", "1h")
+    alice.send(alice.type(problems().split("`")[1]))  # The advice cancels the change.
     alice.send(mallory.allow(app, b"foreign"))
     assert measurement_of(b"foreign") in alice.app("check").stderr
-    assert "grant 3 is for none of the named images" in problems("app.eif")
+    assert "grant 4 is for none of the named images" in problems("app.eif")
     alice.send(alice.app("transfer", mallory.address))
     assert f"offered to {mallory.address}" in problems("--owner", alice.address)
     mallory.send(alice.app("transfer", mallory.address, "--trust-owner", alice.address))
-    assert f"belongs to {mallory.address}" in problems()
-    no_node = alice.app("check", "--measurement", measurement_of(b"no node"), code=None)
-    assert no_node.returncode != 0 and f"belongs to {mallory.address}" in no_node.stderr
+    for refused in [], ["--identity", "owner.key"], ["--measurement", measurement_of(b"no node")]:
+        assert f"belongs to {mallory.address}" in problems(*refused)
 
     file = alice.home / "novakms.app"
     note, = re.findall("#novakms-owner: .*\n", file.read_text())

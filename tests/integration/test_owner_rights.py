@@ -264,3 +264,11 @@ def test_a_pinned_command_passes_over_the_false_node(app: OwnedApp, laptop: str)
                         (" --app-id 2", f"{both}; cd {app.home}")):
         assert app.owner(read + pin, before=before).stdout.strip() == app.ask(
             "kms.get_public_key('wallet').address")
+
+
+def test_only_a_node_that_proves_the_pin_can_move_it(app: OwnedApp, laptop: str) -> None:
+    there = laptop + "; cp format-2 moved"
+    pin = "app pin --app moved"
+    refused = app.owner(f"{pin} --signer {DEVELOPER}", PERMISSION, there).stderr
+    assert "is not the application file's" in refused  # The proof fails before any claim is read.
+    assert "no node was asked" in app.owner(f"{pin}{signer(app)},1={DEVELOPER}", before=there).stderr

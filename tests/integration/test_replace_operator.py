@@ -103,17 +103,16 @@ def replace_operator(people: Successors, page: Runbook) -> None:
     recover = page.take("recover --add URLS").replace(" --add URLS", "")
     page.take("cast send")
     people.register(recover, people.nodes)
-    shutil.copy(people.home("custodian-1") / "kms.backup", people.home("operator"))
     people.follow(recover, "awaiting-shares")
     people.await_reason(people.nodes, "custodians")
     assert page.take("recovery give") + " --yes" == GIVE % "shares"
     people.give_shares()
     people.follow(recover, "awaiting-restore")
-    people.ctl(page.take("restore") + " --yes")
+    people.ctl(page.take("restore") + " --yes", 1)
     sign = page.take("request sign").split("--sign-with")[0]
     for signer in people.signers():
-        people.ctl(sign + signer + " --yes")
-    people.ctl(page.take("restore") + " --yes")
+        people.ctl(sign + signer + " --yes", 1)
+    people.ctl(page.take("restore") + " --yes", 1)
     people.follow(recover, "done")
     assert page.left == []
 

@@ -23,6 +23,12 @@ void ctl_pin_set(const struct app_file *file) {
     pin = (struct client_pin){ file->signer, file->signer_generation, 0 };
 }
 
+void ctl_pin_require(struct novakms *client) {
+    if (!wallet_is_zero(&pin.signer)) {
+        client_set_pin(client, &pin);
+    }
+}
+
 /* Only an operator's or a custodian's command that names no application is for the cluster. */
 static bool is_for_app(const struct ctl_options *o, enum ctl_identity_use identity) {
     return identity == CTL_IDENTITY_CALLS ||
@@ -100,9 +106,7 @@ enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use i
             CTL_TRY(read_signer(o->signer));
         }
     }
-    if (!wallet_is_zero(&pin.signer)) {
-        client_set_pin(client, &pin);
-    }
+    ctl_pin_require(client);
     /* A command that sends a secret must not connect before ctl_run_checked, and asks afterwards. */
     const bool asks_node = identity == CTL_IDENTITY_SIGNS && is_for_app(o, identity) &&
                            !o->command->has_secret_operand;

@@ -10,6 +10,8 @@
 bool ctl_pin_is_required(const struct app_file *file);
 /* Makes the file's signer the pin of this process. Copies it. */
 void ctl_pin_set(const struct app_file *file);
+/* Makes a client without a connection require that pin, if one is set. */
+void ctl_pin_require(struct novakms *client);
 /* Call it for each client before its first call, as ctl_run_call does. Applies the pin. Without one, a command for
  * an application on AppRegistry needs --signer. May read the chain. Prints any error, and returns the exit code. */
 enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use identity,

@@ -19,16 +19,19 @@ struct review {
     struct grant images[CTL_OPERAND_COUNT_MAX]; /* Only their measurements count. */
     bool is_granted[CTL_OPERAND_COUNT_MAX];
     bool has_pending;
+    bool has_met_image; /* A named image has a current grant among those checked so far. */
+    size_t problem_count;
     char app[APP_FILE_OPTIONS_BYTES]; /* For advice. */
 };
 
-__attribute__((format(printf, 2, 3))) static void add_problem(const struct review *r,
-                                                              const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static void add_problem(struct review *r, const char *format,
+                                                              ...) {
     char message[STATUS_TEXT_BYTES];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(message, sizeof(message), format, args);
     va_end(args);
+    r->problem_count++;
     r->access->problem_cb(r->access->ctx, message);
 }
 
@@ -52,19 +55,18 @@ static enum ctl_exit measure(const char *operand, struct grant *out) {
 static void check_owner(struct review *r, const struct ctl_record *record) {
     const bool is_given = !wallet_is_zero(&r->o->app.owner);
     char texts[2][WALLET_TEXT_BYTES];
-    char date[CLOCK_TEXT_BYTES];
-    char delay[CTL_DURATION_TEXT_BYTES];
     r->owner = is_given ? r->o->app.owner : r->doc->note.owner;
     if (wallet_is_zero(&r->owner)) { /* A transfer then shows in the former owner's grants. */
         ctl_warn("warning: the file does not note the application's owner; add --owner 0x...");
         r->owner = record->owner;
     }
     if (!wallet_equal(&r->owner, &record->owner)) {
-        add_problem(r,
-                    "the application belongs to %s, not to %s. Unless you have transferred it, "
-                    "move its funds now. Otherwise run `novakmsctl app pin` with the new --owner.",
-                    wallet_format(&record->owner, texts[0]),
-                    is_given ? "--owner" : wallet_format(&r->owner, texts[1]));
+        add_problem(
+            r,
+            "the application belongs to %s, not to %s. Unless you have transferred it, "
+            "move its funds now. Otherwise run `novakmsctl app pin %s` with the new --owner.",
+            wallet_format(&record->owner, texts[0]),
+            is_given ? "--owner" : wallet_format(&r->owner, texts[1]), r->app);
     }
     if (!wallet_is_zero(&record->pending_owner)) {
         add_problem(r,
@@ -72,10 +74,23 @@ static void check_owner(struct review *r, const struct ctl_record *record) {
                     "transfer, or run `novakmsctl app transfer none %s`.",
                     wallet_format(&record->pending_owner, texts[0]), r->app);
     }
-    if (record->next_delay_unix_s != 0) {
-        ctl_warn("warning: the delay of new grants falls to %s at %s.",
-                 ctl_duration_text(record->next_delay_s, delay),
-                 clock_text(record->next_delay_unix_s, date));
+}
+
+/* An attacker with the owner's key first shortens the delay, and that wait is the only notice. */
+static void check_delay(struct review *r, const struct ctl_record *record) {
+    char texts[2][CTL_DURATION_TEXT_BYTES];
+    char date[CLOCK_TEXT_BYTES];
+    const bool falls = record->next_delay_unix_s != 0;
+    const uint64_t lowest_s = falls ? record->next_delay_s : record->delay_s;
+    const uint64_t wanted_s = r->o->app.delay.is_given ? r->o->app.delay.span_s : record->delay_s;
+    if (lowest_s < wanted_s) {
+        add_problem(r,
+                    "the delay of new grants is only %s as of %s. If you intended that, give it as "
+                    "--delay. Otherwise run `novakmsctl app delay %s %s`, and find out who has the "
+                    "owner's key.",
+                    ctl_duration_text(lowest_s, texts[0]),
+                    clock_text(falls ? record->next_delay_unix_s : record->block_unix_s, date),
+                    ctl_duration_text(wanted_s, texts[1]), r->app);
     }
 }
 
@@ -88,6 +103,7 @@ static bool match_images(struct review *r, const struct ctl_grant *grant) {
         if (span_equal((struct span){ r->images[i].measurement, GRANT_HASH_BYTES },
                        (struct span){ grant->terms.measurement, GRANT_HASH_BYTES })) {
             r->is_granted[i] = true;
+            r->has_met_image = r->has_met_image || ctl_grant_is_current(grant);
             is_known = true;
         }
     }
@@ -102,7 +118,7 @@ static void check_current(struct review *r, const struct ctl_grant *grant, bool 
     if (!is_covered || !match_images(r, grant)) {
         add_problem(r,
                     "grant %" PRIu64 " is for %s. It gives the code %s access from %s. Unless it "
-                                     "is yours, run `novakmsctl app revoke %" PRIu64
+                    "is yours, run `novakmsctl app revoke %" PRIu64
                     " %s`, and treat the owner's key as stolen.",
                     grant->number,
                     is_covered ? "none of the named images"
@@ -110,7 +126,7 @@ static void check_current(struct review *r, const struct ctl_grant *grant, bool 
                     code, date, grant->number, r->app);
     } else if (grant->state == CTL_GRANT_PENDING && r->o->operand_count == 0) {
         ctl_warn("warning: grant %" PRIu64 " gives the code %s access from %s. Name your images, "
-                                           "so that the check fails for other code.",
+                 "so that the check fails for other code.",
                  grant->number, code, date);
     }
     /* An image whose file accepts any host never claims a role's grant. */
@@ -141,12 +157,21 @@ static void check_grant(struct review *r, const struct ctl_grant *grant) {
             r,
             "the removed grant %" PRIu64
             " gave access on other hosts than the file's. If it was yours, add its --role, or run "
-            "`novakmsctl app pin` with --owner. Otherwise move the application's funds now.",
+            "`novakmsctl app pin %s` with --owner. Otherwise move the application's funds now.",
+            grant->number, r->app);
+    } else if (is_new && grant->state == CTL_GRANT_REMOVED && r->has_met_image &&
+               !match_images(r, grant)) {
+        /* Grants before that of the oldest named image are taken for its predecessors. */
+        add_problem(
+            r,
+            "the removed grant %" PRIu64
+            " gave other code access, after a named image had its grant. If you have rolled it "
+            "back, name its image too. Otherwise move the application's funds now.",
             grant->number);
     }
 }
 
-static void check_start(const struct review *r, const struct ctl_record *record) {
+static void check_start(struct review *r, const struct ctl_record *record) {
     const uint64_t id = r->o->app_id;
     if (!record->is_served) {
         add_problem(
@@ -183,10 +208,13 @@ enum ctl_exit ctl_access_check(const struct ctl_options *o, const struct ctl_doc
     CTL_TRY(ctl_target_open_id(o, o->app_id, &target));
     CTL_TRY(ctl_target_require_fresh(&target));
     access->owner = target.record.owner;
+    access->delay_s = target.record.delay_s;
     check_owner(&r, &target.record);
+    check_delay(&r, &target.record);
     for (size_t i = 0; i < target.record.grant_count; i++) {
         check_grant(&r, &target.record.grants[i]);
     }
+    access->may_be_stolen = r.problem_count > 0;
     check_start(&r, &target.record);
     return CTL_DONE;
 }

@@ -11,7 +11,9 @@ struct ctl_access {
     void (*problem_cb)(void *ctx, const char *message);
 
     struct wallet owner; /* On chain. Zero until it has been read. */
-    size_t grant_count;  /* Those in effect for the expected hosts. */
+    uint64_t delay_s;
+    bool may_be_stolen; /* A problem concerns the owner, the delay or a foreign grant. */
+    size_t grant_count; /* Those in effect for the expected hosts. */
 };
 
 /* Reads the chain, and the images that are the command's operands. *o must name the document's cluster. Prints

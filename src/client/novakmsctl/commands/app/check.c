@@ -13,6 +13,7 @@
 #include "novakmsctl/commands/app/plan.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/commands/app/signers.h"
+#include "novakmsctl/commands/app/target.h"
 #include "novakmsctl/common/key_records.h"
 #include "novakmsctl/common/losses.h"
 #include "novakmsctl/common/output.h"
@@ -140,26 +141,26 @@ static void problem_cb(void *ctx, const char *message) {
     add_problem(ctx, NULL, "%s", message);
 }
 
-/* Needs no node, so the operator cannot hide a theft by stopping the cluster. */
 static enum ctl_exit compare_grants(const struct ctl_options *o, struct check *c) {
     const struct app_file *file = &c->doc.file;
     const bool has_hosts = file->format == APP_FILE_FORMAT_ATTESTED;
     const bool has_chain = o->where.rpc_url != NULL;
     if (has_chain && !has_hosts && deployment_is_paired(&file->app_registry, &file->kms_registry)) {
-        add_problem(c, NULL,
-                    "the file has no hosts, so no enclave can start with it on this registry. Run "
-                    "`novakmsctl app pin` for it, with --role ARN and --owner 0x...");
+        add_problem(
+            c, NULL,
+            "the file has no hosts, so no enclave can start with it on this registry. Run "
+            "`novakmsctl app pin` with the same --app, and with --role ARN and --owner 0x...");
         return CTL_DONE;
     }
     c->access = (struct ctl_access){ .ctx = c, .problem_cb = problem_cb };
-    const bool is_requested = !wallet_is_zero(&o->app.owner) || o->operand_count > 0;
+    const bool is_requested =
+        !wallet_is_zero(&o->app.owner) || o->operand_count > 0 || o->app.delay.is_given;
     return (has_chain && has_hosts) || is_requested ? ctl_access_check(o, &c->doc, &c->access)
                                                     : CTL_DONE;
 }
 
 /* ---- Losses ---- */
 
-/* This is also the call in which a node proves the pinned signer. */
 static enum ctl_exit check_losses(const struct ctl_options *o, struct check *c) {
     const uint64_t accepted_unix_ms = o->app.losses_before_unix_ms;
     uint64_t last_unix_ms = 0;
@@ -178,7 +179,7 @@ static enum ctl_exit check_losses(const struct ctl_options *o, struct check *c) 
     }
     if (!is_dated) {
         add_problem(c, NULL,
-                    "the cluster has lost data, and has not dated that yet. Check again later.");
+                    "the cluster may have lost data, and cannot date that yet. Check again later.");
     } else if (last_unix_ms != 0 && last_unix_ms >= accepted_unix_ms) {
         (void)clock_text(last_unix_ms / 1000 + 1, date);
         date[strlen("2026-01-15")] = 'T';
@@ -227,19 +228,19 @@ static enum ctl_exit print_json(const struct check *c, const char *failure) {
                         : json_pack("{s:s,s:s,s:i,s:b}", "code", "FAILED_PRECONDITION", "message",
                                     failure, "retry_after_ms", 0, "maybe_executed", 0);
     return ctl_json_print(json_pack(
-        "{s:o,s:I,s:I,s:I,s:b,s:b,s:O,s:O?,s:o,s:o,s:o*}", "file", ctl_json_text(c->doc.path),
+        "{s:o,s:I,s:o,s:I,s:b,s:b,s:O,s:O?,s:o,s:o,s:o*}", "file", ctl_json_text(c->doc.path),
         "signer_generation", (json_int_t)file->signer_generation, "newest_generation",
-        (json_int_t)c->signers.newest, "derive_generation", (json_int_t)file->derive_generation,
-        "chain_compared", (int)c->signers.is_on_chain, "records_compared", (int)c->has_records,
-        "problems", c->problems, "losses", c->losses, "keys_to_move", old_keys_json(c), "steps",
+        c->access.may_be_stolen ? json_null() : json_integer(c->signers.newest),
+        "derive_generation", (json_int_t)file->derive_generation, "chain_compared",
+        (int)c->signers.is_on_chain, "records_compared", (int)c->has_records, "problems",
+        c->problems, "losses", c->losses, "keys_to_move", old_keys_json(c), "steps",
         steps_json(c->plan), "error", error));
 }
 
-static void print_summary(const struct ctl_options *o, const struct check *c) {
+static void print_cluster(const struct ctl_options *o, const struct check *c) {
     const struct app_file *file = &c->doc.file;
-    if (!file->is_bound) {
-        printf("cluster  none: the file is valid, but for development only, until `novakmsctl app "
-               "pin`\n");
+    if (c->access.may_be_stolen) {
+        printf("cluster  not checked until the problems on chain are resolved\n");
         return;
     }
     printf("cluster  %s\n", c->signers.is_on_chain ? "matches the file and the chain"
@@ -252,17 +253,29 @@ static void print_summary(const struct ctl_options *o, const struct check *c) {
            c->signers.node_count == 1 ? "" : "s",
            ctl_trust_is_chosen(o->trust) ? " with an accepted measurement" : " in the registry",
            file->signer_generation == c->signers.newest ? "it is the newest" : "it is retired");
+}
+
+static void print_summary(const struct ctl_options *o, const struct check *c) {
+    const struct app_file *file = &c->doc.file;
+    if (!file->is_bound) {
+        printf("cluster  none: the file is valid, but for development only, until `novakmsctl app "
+               "pin`\n");
+        return;
+    }
+    print_cluster(o, c);
     if (!wallet_is_zero(&c->access.owner)) {
         char owner[WALLET_TEXT_BYTES];
         printf("owner    %s\ngrants   %zu in effect for the file's hosts; %s\n",
                wallet_format(&c->access.owner, owner), c->access.grant_count,
                o->operand_count == 0 ? "no image was compared" : "compared with the images");
+        char delay[CTL_DURATION_TEXT_BYTES];
+        printf("delay    %s\n", ctl_duration_text(c->access.delay_s, delay));
     }
     if (c->has_records) {
         printf("records  compared; %zu of the file's %zu keys have one%s\n", c->matched_count,
                file->key_count,
                c->matched_count < file->key_count ? ", and the agent creates the others" : "");
-    } else {
+    } else if (!c->access.may_be_stolen) {
         printf(
             "records  none compared: that needs the owner's key, with --identity or --sign-with\n");
     }
@@ -392,6 +405,9 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
     }
     CTL_TRY(ctl_app_aim(file, o));
     CTL_TRY(compare_grants(o, c));
+    if (c->access.may_be_stolen) { /* No failure of a node must take the place of this report. */
+        return CTL_DONE;
+    }
     CTL_TRY(ctl_signers_ask(o, NULL, &c->signers));
     CTL_TRY(ctl_signers_match(&c->signers, file));
     if (c->signers.old_count == c->signers.node_count) {
@@ -429,18 +445,11 @@ enum ctl_exit ctl_app_check(const struct ctl_options *o) {
     if (o->app.like != NULL) {
         CTL_TRY(compare_model(o, &c));
     }
-    const enum ctl_exit code = compare_cluster(&aimed, &c);
-    if (code != CTL_DONE) { /* There will be no report. */
-        for (size_t i = 0; i < json_array_size(c.problems); i++) {
-            ctl_warn("problem: %s",
-                     json_string_value(json_object_get(json_array_get(c.problems, i), "message")));
-        }
-        return code;
-    }
+    CTL_TRY(compare_cluster(&aimed, &c));
     /* The environment's identity is an application's. Writing a request must not hide a problem. */
     const bool is_owner =
         o->names_identity || o->where.dev_dir != NULL || ctl_has_signing_option(o);
-    if (is_owner && c.doc.file.is_bound &&
+    if (is_owner && c.doc.file.is_bound && !c.access.may_be_stolen &&
         (!ctl_signs_later(o) || json_array_size(c.problems) == 0)) {
         running = &c;
         CTL_TRY(ctl_run_call(&aimed, compare_records, CTL_IDENTITY_SIGNS));

@@ -171,10 +171,8 @@ static enum ctl_exit add_removal(struct ctl_target *t, const struct ctl_grant *g
     char purpose[sizeof(t->tx.purpose)];
     char text[CTL_GRANT_HASH_TEXT_BYTES];
     const struct ctl_grant *latest = ctl_record_find(&t->record, grant->hash);
-    if (!ctl_grant_is_current(latest)) {
-        return ctl_target_require_fresh(t);
-    }
-    if (is_removing(removal, grant)) {
+    /* Since an old block, the grant may have been added again. Removing it twice is harmless. */
+    if ((!ctl_grant_is_current(latest) && !t->record.is_old) || is_removing(removal, grant)) {
         return CTL_DONE;
     }
     if (latest != grant) {
@@ -184,6 +182,7 @@ static enum ctl_exit add_removal(struct ctl_target *t, const struct ctl_grant *g
         return CTL_OTHER;
     }
     if (removal->count == CTL_GRANT_COUNT_MAX) {
+        CTL_TRY(ctl_target_require_fresh(t));
         ctl_complain("the RPC server reports more grants than the registry permits.");
         return CTL_UNAVAILABLE;
     }

@@ -161,6 +161,7 @@ enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, struct ctl_document *
                               bool *is_unserved) {
     AUTO(ctl_target_close) struct ctl_target t = { 0 };
     char pending[WALLET_TEXT_BYTES];
+    char app[APP_FILE_OPTIONS_BYTES];
     CTL_TRY(ctl_target_open_id(o, o->app_id, &t));
     CTL_TRY(ctl_target_require_fresh(&t));
     if (wallet_is_zero(&o->app.owner)) {
@@ -174,8 +175,9 @@ enum ctl_exit ctl_hosts_adopt(const struct ctl_options *o, struct ctl_document *
     }
     if (!wallet_is_zero(&t.record.pending_owner)) {
         ctl_warn("warning: the application is offered to %s, which can accept it at any time. "
-                 "`novakmsctl app transfer none --app-id %" PRIu64 "` withdraws the offer.",
-                 wallet_format(&t.record.pending_owner, pending), o->app_id);
+                 "`novakmsctl app transfer none %s` withdraws the offer.",
+                 wallet_format(&t.record.pending_owner, pending),
+                 app_file_options(&doc->file, app));
     }
     *is_unserved = !t.record.is_served;
     CTL_TRY(ctl_target_require_own_grants(&t, &o->app.owner, 0));

@@ -47,9 +47,9 @@ enum ctl_exit ctl_app_create(const struct ctl_options *o) {
     struct ctl_search search = { .owner = o->app.owner, .next_id = expected_id };
     ctl_target_prepare(&t, "createApp(uint256)",
                        "Create an application, whose grants take effect after a delay of %s.",
-                       ctl_duration_text(o->app.delay_s, delay));
+                       ctl_duration_text(o->app.delay.span_s, delay));
     t.tx.from = o->app.owner;
-    t.tx.args[0] = abi_word_of_number(o->app.delay_s);
+    t.tx.args[0] = abi_word_of_number(o->app.delay.span_s);
     CTL_TRY(ctl_target_offer(&t, &search, is_created_cb));
     t.o.app_id = t.is_sent ? search.found_id : expected_id;
     if (o->json) {

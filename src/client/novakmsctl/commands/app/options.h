@@ -14,6 +14,11 @@ struct ctl_app_accounts {
     size_t count;
 };
 
+struct ctl_app_delay {
+    bool is_given;
+    uint64_t span_s;
+};
+
 struct ctl_app_options {
     const char *path; /* NULL: the default. */
     bool is_new;
@@ -28,7 +33,7 @@ struct ctl_app_options {
     /* For AppRegistry. Unused places of a list are NULL. */
     struct wallet owner; /* Zero: not given. */
     struct ctl_app_accounts trusted;
-    uint64_t delay_s;
+    struct ctl_app_delay delay;
     const char *roles[CTL_APP_LIST_COUNT_MAX];
     bool is_any_host;
     const char *pcrs[CTL_APP_LIST_COUNT_MAX];

@@ -13,6 +13,7 @@
 #include "novakmsctl/commands/app/origin.h"
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/commands/app/signers.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
@@ -56,7 +57,7 @@ static enum ctl_exit require_newest(const struct ctl_signers *signers, const str
     for (uint32_t i = 0; i < signers->newest; i++) {
         is_retired = is_retired || wallet_equal(given, &signers->at[i]);
     }
-    ctl_complain("%s. Ask the cluster's operator for the newest signer.",
+    ctl_complain("%s. Ask the cluster's custodians for the newest signer.",
                  is_retired ? "--signer is of a retired generation, so it protects nothing"
                             : "the nodes do not have the signer of --signer");
     return CTL_PERMISSION;
@@ -76,7 +77,7 @@ static enum ctl_exit ask_signers(const struct ctl_options *o, const struct origi
         if (out->is_forked) {
             ctl_complain(
                 "the chain has two branches of the master secret, and an attacker may have made "
-                "the one that these nodes use. Ask the cluster's operator for the signer of "
+                "the one that these nodes use. Ask the cluster's custodians for the signer of "
                 "the last real rotation, and pass it as --signer 0x...");
             return CTL_PERMISSION;
         }
@@ -316,14 +317,18 @@ static enum ctl_exit move_pin(const struct ctl_options *given, struct ctl_docume
     struct ctl_options o = *given;
     CTL_TRY(ctl_app_aim(file, &o));
     CTL_TRY(find_signers(&o, true, found));
-    if (signers->node_count == 0 && signers->newest > file->signer_generation &&
-        wallet_is_zero(&signers->at[file->signer_generation])) {
+    const bool moves_unasked =
+        signers->node_count == 0 && signers->newest > file->signer_generation;
+    const bool has_former = !wallet_is_zero(&signers->at[file->signer_generation]);
+    if (has_former || !moves_unasked) {
+        CTL_TRY(ctl_signers_match(signers, file));
+    }
+    /* A list with the former signer rules out a mistake, but not an operator's lie. */
+    if (moves_unasked && (!has_former || ctl_pin_is_required(file))) {
         ctl_warn(
             "warning: no node was asked, so nothing shows that this signer belongs to the file's "
             "master secret. If it does not, every key changes. --signer 0x..., without a "
             "number, verifies that before it moves the pin.");
-    } else {
-        CTL_TRY(ctl_signers_match(signers, file));
     }
     file->signer = signers->at[signers->newest];
     file->signer_generation = signers->newest;

@@ -37,7 +37,7 @@ static void write_pin(FILE *out, const struct ctl_options *o, const struct ctl_d
         (void)fputs("# Set MEASUREMENT to that of the nodes' present version.\n", out);
     }
     if (needs_signer) {
-        (void)fputs("# The chain has other entries. Ask the operator for the newest real\n"
+        (void)fputs("# The chain has other entries. Ask the custodians for the newest real\n"
                     "# generation's signer, and set SIGNER to it.\n",
                     out);
     }

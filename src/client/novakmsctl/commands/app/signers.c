@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "novakmsctl/common/app_pin.h"
 #include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
@@ -354,6 +355,12 @@ static enum ctl_exit survey(const struct ctl_options *o, const struct origin_cla
     enum ctl_exit code = ctl_nodes_open(nodes, o);
     if (code != CTL_DONE) {
         return code;
+    }
+    /* A false node could repeat the file's signer, and name its own as the next. */
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (nodes->at[i].client != NULL) {
+            ctl_pin_require(nodes->at[i].client);
+        }
     }
     ctl_nodes_ask(o, nodes);
     ctl_nodes_ask_rotation(nodes);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands for an application file and for AppRegistry: their options, help and examples. */
+#include "base/clock.h"
 #include "base/text.h"
 #include "crypto/named_key_id.h"
 #include "novakmsctl/commands/app/app.h"
@@ -26,6 +27,19 @@ static bool parse_accounts(const char *text, void *field) {
     return list->count < CTL_APP_LIST_COUNT_MAX && parse_account(text, &list->at[list->count++]);
 }
 
+static bool parse_delay(const char *text, void *field) {
+    struct ctl_app_delay *delay = field;
+    delay->is_given = true;
+    return ctl_parse_delay(text, &delay->span_s);
+}
+
+/* An age, which has no dash, or a future time would accept losses that nobody has seen. */
+static bool parse_past_time(const char *text, void *field) {
+    const uint64_t skew_ms = 60000; /* The nodes' clocks date a loss. */
+    return strchr(text, '-') != NULL && ctl_parse_audit_time(text, field) &&
+           *(const uint64_t *)field <= clock_unix_ms() + skew_ms;
+}
+
 static const struct cli_option options[] = {
     { "app", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.path), "a file",
       "The application file. Default " CTL_APP_DEFAULT_PATH "." },
@@ -44,15 +58,15 @@ static const struct cli_option options[] = {
     { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
       "Also fail while a key has a version of a retired generation, except for a wallet's former "
       "versions. Use it after a leak. On AppRegistry, also fail for a loss of data." },
-    { "losses-before", "TIME", NULL, 0, ctl_parse_audit_time, CTL_FIELD(app.losses_before_unix_ms),
-      CTL_AUDIT_TIME_RULE,
+    { "losses-before", "TIME", NULL, 0, parse_past_time, CTL_FIELD(app.losses_before_unix_ms),
+      "a past date or RFC 3339 time",
       "Accept the cluster's losses of data before TIME, and fail for later ones." },
     { "owner", "0x...", NULL, 0, parse_account, CTL_FIELD(app.owner),
       "0x and 40 hex digits, not all zero", "Your account or Safe, which owns the application." },
     { "trust-owner", "0x...", NULL, 0, parse_accounts, CTL_FIELD(app.trusted),
       "0x and 40 hex digits, and be given at most 16 times",
       "Accept that the code of this former owner's grants has the keys for ever. Repeatable." },
-    { "delay", "TIME", NULL, 0, ctl_parse_delay, CTL_FIELD(app.delay_s), CTL_DELAY_RULE,
+    { "delay", "TIME", NULL, 0, parse_delay, CTL_FIELD(app.delay), CTL_DELAY_RULE,
       "How long each grant waits, also the first, so that others can review it. Default 0." },
     { "role", "ARN", NULL, 0, parse_list, CTL_FIELD(app.roles),
       "an IAM role's ARN, and be given at most 16 times",
@@ -202,6 +216,9 @@ static const struct ctl_option_use check_options[] = {
     { .name = "app" },
     { .name = "strict" },
     { .name = "losses-before" },
+    { .name = "delay",
+      .help =
+          "Fail if the delay of new grants is, or will be, shorter. Default: the present delay." },
     { .name = "owner",
       .help = "On AppRegistry: the expected owner. Default: the one that app pin has noted." },
     { .name = "trust-owner", .combines = true },
