@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operator can force a loss of data, but the agent and `app check` report each one, and a salvage
 needs the custodians. The tests are one story on a plain devnet."""
+import importlib
+import json
 import re
 from collections.abc import Iterator
 
 import pytest
 
+from harness import Conn, Wallet, parse_address
 from owned_app import OwnedApp, owned_app
 from scenario import await_state, members
 
+backup_pb = importlib.import_module("novakms.v1.backup_pb2")
+
+HEADER_BYTES, FRAME_BYTES = 97, 133
 SIGNED = " --identity owner.key --yes"
 
 
@@ -37,6 +43,9 @@ def await_restore(app: OwnedApp) -> None:
 
 def test_a_lost_majority_is_reported(app: OwnedApp) -> None:
     assert "error" not in app.ask("kms.put('balance', '100')")
+    for first in range(0, 20000, 250):  # More than one call of a restore writes.
+        items = f"novakms.Item(str({first} + i), 'v') for i in range(250)"
+        assert app.ask(f"any(kms.batch_put({items}))") == "False"
     app.people.take_backup()
     done = app.owner("app check")
     assert "loss" not in done.stdout + done.stderr and "agent.loss" not in app.log.read_text()
@@ -51,8 +60,43 @@ def test_a_lost_majority_is_reported(app: OwnedApp) -> None:
     await_report(app, "lost a majority")
 
 
-def test_a_full_restore_is_reported_with_its_date(app: OwnedApp) -> None:
+def test_a_node_without_the_data_does_not_deny_a_loss(app: OwnedApp) -> None:
     await_restore(app)
+    done = app.owner("app check --strict", code=1)
+    assert "cannot be ruled out" in done.stdout + done.stderr
+
+
+def interrupt_restore(app: OwnedApp) -> None:
+    """Sends the operator's backup, and stops calling once the node has written some of its records."""
+    home = app.people.home("operator")
+    data, at, parts = (home / "kms.backup").read_bytes(), HEADER_BYTES, []
+    while at < len(data):
+        parts.append(data[at:at + FRAME_BYTES + int.from_bytes(data[at:at + 4], "big")])
+        at += len(parts[-1])
+    text = json.loads(app.people.ctl("restore kms.backup --show-text --json"))["text"]
+    signature = Wallet((home / "owner.key").read_text().strip().removeprefix("0x")).sign(text.encode())
+    request = backup_pb.RestoreBackupRequest(
+        header=data[:HEADER_BYTES], end=parts[-1][4:], restore_id=bytes(16),
+        terms={"hold_id": bytes.fromhex(re.findall(r"hold=(\w+)", text)[0])},
+        **{"pass": {"until": int(text.split(":")[-1]), "signature": signature}})
+    with Conn(parse_address(app.people.nodes[0]["url"])) as conn:
+        def has_written() -> bool:
+            response = backup_pb.RestoreBackupResponse.FromString(
+                conn.call_raw("BackupService/RestoreBackup", request.SerializeToString()))
+            part = parts[response.left - 1] if response.left else b""
+            request.head, request.body = part[4:FRAME_BYTES], part[FRAME_BYTES:]
+            assert not response.is_done
+            return bool(response.records)
+        await_state("the node writes", has_written, every_s=0.01)
+
+
+def test_the_operator_cannot_resume_with_half_a_backup(app: OwnedApp) -> None:
+    interrupt_restore(app)
+    refused = app.people.attempt("recovery resume" + SIGNED)
+    assert refused.returncode != 0 and "only partly restored" in refused.stderr, refused.stderr
+
+
+def test_a_full_restore_is_reported_with_its_date(app: OwnedApp) -> None:
     app.people.ctl("restore kms.backup" + SIGNED)
     app.people.follow(app.people.recover_command, "too-few-nodes",
                       {"instance-unreachable": app.people.send})

@@ -257,6 +257,13 @@ def test_the_applications_own_audit_log_needs_the_pin_too(app: OwnedApp, laptop:
     assert "another master secret" in beside.stderr
 
 
+def test_a_file_does_not_silence_another_signer(app: OwnedApp) -> None:
+    for command in "public-key wallet", "key list":
+        app.owner(command + KEY + signer(app))
+        for other in "0=" + DEVELOPER, "1=" + DEVELOPER, "nonsense":
+            assert "--signer" in app.owner(f"{command} {KEY} --signer {other}", USAGE).stderr
+
+
 def test_a_pinned_command_passes_over_the_false_node(app: OwnedApp, laptop: str) -> None:
     read = "public-key wallet --version 1 --format address" + KEY
     both = f"{laptop},{app.net.nodes[0]['url']}"

@@ -28,7 +28,9 @@ static void result_cb(void *data, struct novakms_result *result) {
     const Novakms__V1__GetStatusResponse *status = (const void *)client_answer(result);
     const Novakms__V1__LossReport *report = status == NULL ? NULL : status->loss_report;
     for (size_t i = 0; report != NULL && i < report->n_losses && i < APP_LOSS_COUNT_MAX; i++) {
-        note(losses, report->losses[i]);
+        if (!app_loss_is_unconfirmed(report->losses[i])) { /* A later poll gets the record. */
+            note(losses, report->losses[i]);
+        }
     }
     losses->is_asking = false;
     novakms_free(&result);

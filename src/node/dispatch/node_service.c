@@ -181,6 +181,7 @@ static bool add_losses(const struct method_call *m, const uint8_t *root,
     for (size_t i = 0; i < count; i++) {
         const char *cause = at[i].cause == AUDIT_GAP_DATA_LOST       ? "data_lost"
                             : at[i].cause == AUDIT_GAP_MAJORITY_LOST ? "majority_lost"
+                            : at[i].cause == AUDIT_GAP_ISOLATED      ? "unconfirmed"
                                                                      : "unknown";
         Novakms__V1__Loss *loss = arena_take(m->arena, sizeof(*loss));
         if (loss == NULL || report->losses == NULL) {

@@ -173,8 +173,8 @@ RC audit_gaps_list(const struct state_own *own, uint64_t app_id, struct writer *
 
 /* ---- Losses ---- */
 
-_Static_assert(LISTED_COUNT_MAX + 3 <= AUDIT_LOSS_COUNT_MAX,
-               "three losses have no record of a gap");
+_Static_assert(LISTED_COUNT_MAX + 4 <= AUDIT_LOSS_COUNT_MAX,
+               "four entries have no record of a gap");
 
 static struct audit_loss read_loss(const struct state_own *own, struct span key) {
     struct audit_gap gap = { 0 };
@@ -193,6 +193,7 @@ RC audit_gaps_losses(const struct state_own *own,
     AUTO(arena_close) struct arena arena = { 0 };
     struct state_store_page page = { 0 };
     uint64_t undated_unix_ms = 0;
+    const bool is_confirmed = present_cause(own->shared) == AUDIT_GAP_NONE;
     *count = 0;
     /* The node serves before the audit log's writer has recorded a lost majority. */
     (void)state_store_lock(own->shared->kv);
@@ -217,6 +218,9 @@ RC audit_gaps_losses(const struct state_own *own,
     if (undated_unix_ms != 0) {
         out[(*count)++] =
             (struct audit_loss){ .cause = AUDIT_GAP_DATA_LOST, .unix_ms = undated_unix_ms };
+    }
+    if (!is_confirmed) {
+        out[(*count)++] = (struct audit_loss){ .cause = AUDIT_GAP_ISOLATED };
     }
     if (page.more) {
         out[(*count)++] = (struct audit_loss){ .cause = AUDIT_GAP_UNKNOWN };

@@ -37,7 +37,7 @@ RC audit_gaps_survived(const struct state_own *own, uint64_t *unix_ms);
 
 /* The fields are those of Loss in node.proto. */
 struct audit_loss {
-    enum audit_cause cause; /* DATA_LOST, MAJORITY_LOST or UNKNOWN. */
+    enum audit_cause cause; /* DATA_LOST, MAJORITY_LOST, UNKNOWN, or ISOLATED for "unconfirmed". */
     uint64_t id;
     uint64_t unix_ms;
     uint64_t backup_unix_ms;

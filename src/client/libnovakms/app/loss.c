@@ -7,10 +7,18 @@
 
 #include "base/clock.h"
 
+bool app_loss_is_unconfirmed(const Novakms__V1__Loss *loss) {
+    return strcmp(loss->cause, "unconfirmed") == 0;
+}
+
 const char *app_loss_text(const Novakms__V1__Loss *loss, char text[static APP_LOSS_TEXT_BYTES]) {
     char date[CLOCK_TEXT_BYTES] = "";
     char backup[CLOCK_TEXT_BYTES] = "";
     const char *what = "may have lost data";
+    if (app_loss_is_unconfirmed(loss)) {
+        return "a loss cannot be ruled out, because the responding nodes lack the data or a "
+               "majority";
+    }
     if (strcmp(loss->cause, "majority_lost") == 0) {
         what = "lost a majority of its nodes";
     } else if (loss->backup_unix_ms != 0) {

@@ -81,13 +81,23 @@ static enum ctl_exit refuse(const struct ctl_options *o, enum ctl_identity_use i
 static enum ctl_exit read_signer(const char *option) {
     const struct span text = text_setting(option);
     struct status why = { 0 };
-    struct rc rc = text_read_wallet(text, &pin.signer);
+    struct client_pin given = { 0 };
+    struct rc rc = text_read_wallet(text, &given.signer);
+    given.generation = wallet_equal(&given.signer, &pin.signer) ? pin.generation : 0;
     for (uint32_t generation = GENERATION_MAX + 1; rc.err != E_OK && generation-- > 0;) {
-        rc = public_key_select_signer(text, generation, &pin.signer, &why);
-        pin.generation = generation;
+        rc = public_key_select_signer(text, generation, &given.signer, &why);
+        given.generation = generation;
     }
-    if (rc.err != E_OK || wallet_is_zero(&pin.signer)) {
+    if (rc.err != E_OK || wallet_is_zero(&given.signer)) {
         ctl_complain("--signer must be a generation and its signer's address, such as 0=0x....");
+        return CTL_USAGE;
+    }
+    if (wallet_is_zero(&pin.signer)) {
+        pin = given;
+    } else if (given.generation != pin.generation || !wallet_equal(&given.signer, &pin.signer)) {
+        ctl_complain("--signer is not the application file's signer. After a rotation, move the "
+                     "file's pin with "
+                     "`novakmsctl app pin`. Nothing was sent.");
         return CTL_USAGE;
     }
     return CTL_DONE;
@@ -95,16 +105,18 @@ static enum ctl_exit read_signer(const char *option) {
 
 enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use identity,
                             struct novakms *client) {
+    bool lacks_pin = false;
     if (wallet_is_zero(&pin.signer) && is_for_app(o, identity)) {
-        bool is_required = false;
-        CTL_TRY(find_app_registry(o, client, &is_required));
-        if (is_required && o->signer == NULL) {
-            return refuse(o, identity);
-        }
-        /* Elsewhere audit only verifies the log with it, because nodes up to 0.4.0 prove no signer to an owner. */
-        if (o->signer != NULL && (is_required || strcmp(o->command->name, "audit") != 0)) {
-            CTL_TRY(read_signer(o->signer));
-        }
+        CTL_TRY(find_app_registry(o, client, &lacks_pin));
+    }
+    if (lacks_pin && o->signer == NULL) {
+        return refuse(o, identity);
+    }
+    /* ctl_keep_to_line has applied the option already, and audit verifies the log with it. */
+    const bool is_applied = o->command->warns_of_fork || o->command->refuses_fork ||
+                            strcmp(o->command->name, "audit") == 0;
+    if (o->signer != NULL && (lacks_pin || !is_applied)) {
+        CTL_TRY(read_signer(o->signer));
     }
     ctl_pin_require(client);
     /* A command that sends a secret must not connect before ctl_run_checked, and asks afterwards. */

@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "crypto/sha256.h"
 #include "features/backup/steps.h"
+#include "features/backup/whole.h"
 #include "features/kv/kv.h"
 #include "state/audit_gaps.h"
 #include "state/own_records.h"
@@ -295,6 +296,11 @@ static RC await_replicas(const struct restore_job *job, struct status *why) {
     return is_replicated ? OK : FAIL(why, AGAIN, "the other members do not have the records yet");
 }
 
+static RC mark_file(const struct restore_job *job, bool is_applied, uint64_t now_unix_ms) {
+    const struct state_own own = { job->cfg->shared, job->root, now_unix_ms };
+    return is_full(&job->claim) ? backup_whole_mark(&own, &job->hash, is_applied) : OK;
+}
+
 /* Only a whole, proven file shows that the audit log is complete up to its date. */
 static RC date_loss(const struct restore_job *job, uint64_t now_unix_ms) {
     const struct state_own own = { job->cfg->shared, job->root, now_unix_ms };
@@ -322,10 +328,13 @@ static void log_event(const struct restore_job *job, enum audit_kind kind, const
  * awaiting a restore. */
 static RC finish(struct restore_job *job, const struct backup_step *step, struct status *why) {
     TRY(job->task.is_open ? OK : await_replicas(job, why));
+    TRY(mark_file(job, true, step->now_unix_ms));
     TRY(date_loss(job, step->now_unix_ms));
     if (job->claim.terms.has_more) {
         TRY(join_series(job, true, step->now_unix_ms, why));
     } else if (is_full(&job->claim)) {
+        const struct state_own own = { job->cfg->shared, job->root, step->now_unix_ms };
+        TRY(backup_restore_check_whole(&own, why));
         ENSURE(job->cfg->serve_data(job->cfg->serve_data_ctx, why), AGAIN);
     } else {
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
@@ -372,6 +381,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
     case BACKUP_CHECKED:
         TRY(is_full(&job->claim) ? join_series(job, false, step->now_unix_ms, why) : OK);
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
+        TRY(mark_file(job, false, step->now_unix_ms));
         log_start(job);
         backup_restorer_commit(restorer, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
         return OK;

@@ -11,6 +11,7 @@
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "features/backup/take.h"
+#include "features/backup/whole.h"
 #include "keys/wallets.h"
 #include "state/horizon.h"
 #include "store/audit.h"
@@ -146,7 +147,9 @@ static bool has_prefix_selection(const struct backup_wanted *wanted) {
 
 static bool is_wanted(const struct backup_wanted *wanted, uint64_t app_id, struct span key) {
     if (wanted->is_all || app_id != wanted->app_id) {
-        return wanted->is_all && !approval_is_record(app_id, key);
+        const bool is_mark =
+            app_id == AUTH_APP_ID_CLUSTER && span_has_prefix(key, SPAN_LIT(BACKUP_WHOLE_PREFIX));
+        return wanted->is_all && !is_mark && !approval_is_record(app_id, key);
     }
     for (size_t i = 0; i < wanted->key_count; i++) {
         if (span_equal(key, wanted->keys[i])) {

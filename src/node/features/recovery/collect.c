@@ -6,6 +6,7 @@
 #include "audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "features/backup/whole.h"
 #include "features/recovery/internal.h"
 #include "keys/generations.h"
 #include "state/history.h"
@@ -262,7 +263,11 @@ static bool begin_history(const struct recovery *r, struct status *why) {
     state_status_master_hash(r->cfg.status, hash);
     const struct state_own own = { r->cfg.shared, hash,
                                    state_clock_unix_ms(r->cfg.shared->clock, clock_mono_ms()) };
-    struct rc rc = state_history_renew(&own);
+    struct rc rc = backup_restore_check_whole(&own, why);
+    if (rc.err == E_DENIED) {
+        return false;
+    }
+    rc = rc.err == E_OK ? state_history_renew(&own) : rc;
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAVAILABLE, "the new history of the data could not be recorded: %s",
                    err_name(rc.err));
