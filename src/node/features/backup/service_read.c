@@ -79,8 +79,9 @@ static RC check_not_behind(struct backup_call *c) {
     return FAIL(&c->why, UNAVAILABLE,
                 "this node lacks the newest generation, and exports nothing under a retired one; "
                 "try another node. To save this node's data, custodians give it their shares, or "
-                "%s: see docs/operators/runbooks/generations.md",
-                is_strict ? "void a wrong entry" : "the owner skips the entry");
+                "%s: see docs/operators/runbooks/%s.md",
+                is_strict ? "void a wrong entry" : "the owner skips the entry",
+                is_strict ? "wrong-entry" : "generations");
 }
 
 /* Whoever has an old secret can forge the header and the head of a file, and would get today's data under that
