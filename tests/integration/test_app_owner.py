@@ -686,5 +686,7 @@ def test_nothing_for_staging_changes_production(cluster: PlainDevnet, tmp_path: 
     done = alice.app(*advice, "--chain-id", 84532, *alice.sender)  # As the enclave's log has it.
     assert "staging.app" in done.stderr and f"application {staging}" in done.stderr
     assert (alice.states(production), alice.states(staging)) == ([], ["active"])
+    assert "was allowed for" not in done.stderr
+    assert "of staging.app" in alice.app("allow", "pcrs.json", "--app", "novakms.app").stderr
     assert "staging.app" in alice.app("key", "add", "k", "--type", "age", "--app", "staging.app").stderr
     assert (alice.home / "novakms.app").read_text() == before

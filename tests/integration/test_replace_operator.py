@@ -142,7 +142,7 @@ def test_the_custodians_replace_an_operator_who_has_vanished(tmp_path: pathlib.P
 
         # The application's owner learns of the loss, and accepts it.
         assert json.loads(people.develop("novakmsctl app check --json"))["losses"]
-        check = "novakmsctl app check --strict "
+        check = "novakmsctl app check pcrs.json "
         done = people.type("developer", devnet_env.enter_developer(net), check)
         assert done.returncode == 1
         people.develop(check + re.findall(r"--losses-before \S+", done.stdout)[-1])

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The app allow command, which grants an enclave image access to an application's keys. */
+#include <glob.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/hex.h"
@@ -118,6 +120,41 @@ static enum ctl_exit choose_hosts(const struct ctl_target *t, struct wish *w) {
                  t->doc.path);
     }
     return CTL_DONE;
+}
+
+/* An image contains one application's file, so a grant in another deployment suggests the wrong image. */
+static void warn_if_granted_in(const char *path, const struct ctl_target *t, const struct wish *w) {
+    AUTO(app_file_close) struct app_file file = { 0 };
+    AUTO(ctl_record_close) struct ctl_record record = { 0 };
+    struct ctl_options other = t->o;
+    struct status why = { 0 };
+    struct stat info;
+    if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
+        app_file_read(path, &file, &why).err != E_OK || file.app_id == t->o.app_id ||
+        file.chain_id != t->o.cluster.file->chain_id ||
+        !wallet_equal(&file.app_registry, &t->o.cluster.file->app_registry)) {
+        return;
+    }
+    other.app_id = file.app_id;
+    const size_t count = ctl_record_read(&other, &record) == CTL_DONE ? record.grant_count : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (span_equal((struct span){ record.grants[i].terms.measurement, GRANT_HASH_BYTES },
+                       (struct span){ w->terms[0].measurement, GRANT_HASH_BYTES })) {
+            ctl_warn("warning: this image was allowed for application %" PRIu64
+                     ", of %s. Make sure that you have built it for application %" PRIu64 ".",
+                     file.app_id, path, t->o.app_id);
+            return;
+        }
+    }
+}
+
+static void warn_of_other_deployments(const struct ctl_target *t, const struct wish *w) {
+    AUTO(globfree) glob_t found = { 0 };
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): the pattern has no tilde. */
+    const size_t count = glob("*.app", 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+    for (size_t i = 0; i < count; i++) {
+        warn_if_granted_in(found.gl_pathv[i], t, w);
+    }
 }
 
 /* ---- The transaction ---- */
@@ -299,6 +336,7 @@ enum ctl_exit ctl_app_allow(const struct ctl_options *o) {
     CTL_TRY(choose_hosts(&t, &w));
     CTL_TRY(check_history(&t));
     CTL_TRY(add_missing(&t, &w));
+    warn_of_other_deployments(&t, &w);
     if (w.hosts.is_any && t.tx.function != NULL) {
         ctl_warn("warning: with any host, whoever has the image can run it with the application's "
                  "keys.");

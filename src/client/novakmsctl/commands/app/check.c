@@ -167,8 +167,8 @@ static enum ctl_exit check_losses(const struct ctl_options *o, struct check *c) 
     bool is_dated = true;
     char date[CLOCK_TEXT_BYTES];
     CTL_TRY(ctl_losses_read(o, &c->losses));
-    if (accepted_unix_ms == 0 &&
-        !(o->app.is_strict && c->doc.file.format == APP_FILE_FORMAT_ATTESTED)) {
+    const bool is_strict = o->app.is_strict && c->doc.file.format == APP_FILE_FORMAT_ATTESTED;
+    if (accepted_unix_ms == 0 && o->operand_count == 0 && !is_strict) {
         return CTL_DONE;
     }
     for (size_t i = 0; i < json_array_size(c->losses); i++) {
