@@ -109,8 +109,10 @@ def test_a_wrong_entry_is_left_to_the_custodians(site: Site) -> None:
     site.until(1, "it misses the entry", lambda state: state.missing)
     assert "--void-through 3" in advice(user.run("rotate", "--status"))
     for done in (site.owner(1, "rotate", "--yes", code=1), user.run("doctor", code=1),
-                 site.owner(1, "rotate", "--skip", "3", "--yes", code=1)):
-        assert "wrong-entry.md" in advice(done)
+                 site.owner(1, "rotate", "--skip", "3", "--yes", code=1),
+                 user.give(generation=1, code=4),
+                 user.run("custodian", "sync", *user.key, "--out", "shares", code=1)):
+        assert "wrong-entry.md" in advice(done) and "generations.md" not in advice(done)
     advice(user.run("recovery", "status"))
     assert "nothing was sent" in advice(set_beside_a_silent_node(site, code=1))
     assert "--void-through" in user.run("approve", "--final-generation", newest(site).hex(), "--yes",
@@ -119,6 +121,7 @@ def test_a_wrong_entry_is_left_to_the_custodians(site: Site) -> None:
     for user in site.users:
         site.declare(user, newest(site), 3)
     assert "declared final" in advice(user.run("rotate", "--status"))
+    assert "would wait for entry 3" in user.approve(CODE, RULE, "none,0", code=4).stderr
     said = " ".join(advice(user.run("doctor", code=1)).split())
     assert "entry-voided" in said and "`reviewed 3`" in said
     user.run("recovery", "check", *user.key, "shares")

@@ -136,9 +136,10 @@ RC ctl_rule_check(const struct custody_rule *rule, const struct generation_list 
                         entry->generation);
         }
     }
-    /* A wrong entry that already stops the running build must not prevent an urgent upgrade too. */
-    const bool is_blocked = view->strict != NULL && view->strict->blocking_entry != 0;
-    if (line.traced.last > view->newest_generation && !is_blocked) {
+    /* Until the custodians void the entry, it may be real, and this node may only lag. */
+    const bool may_lag = view->strict != NULL && view->strict->blocking_entry != 0 &&
+                         view->strict->last_voided_entry == 0;
+    if (line.traced.last > view->newest_generation && !may_lag) {
         return FAIL(why, DENIED, "would wait for entry %" PRIu32 ", which the nodes do not use",
                     line.traced.last);
     }

@@ -272,6 +272,10 @@ static enum ctl_exit fetch_and_confirm(struct sync *s) {
     note_share(s, &s->receipt.pending);
     const struct ctl_node *issuer = s->receipt.node;
     if (fetched == CTL_DONE) {
+        if (s->receipt.keep.code != STATUS_OK && ctl_trust_lapses(o->trust, issuer->measurement)) {
+            /* The fetch's reason is that the entry lapses, which the next line ends. */
+            status_set(&s->receipt.keep, STATUS_UNAVAILABLE, "until a later sync lists them");
+        }
         CTL_TRY(ctl_vouch_confirm(o, issuer, &s->approved));
     }
     if (ctl_settings_has_rotated(&s->settings, &s->receipt)) {

@@ -317,12 +317,11 @@ static bool check_generation(const struct ctl_survey *s, struct ctl_report *r) {
                            " of the master secret, and older shares do not yield it.",
                            missing);
         advise_give(item);
-        ctl_item_advise(
-            item, "%s",
-            ctl_select(s, IS_MEMBER | HAS_SECRET, IS_STRICT).count > 0
-                ? "Only if no such shares exist, the owner skips the entry with `rotate --skip`."
-                : "Only if the entry is wrong, the custodians void it; see " CTL_WRONG_ENTRY_PAGE
-                  ".");
+        const bool is_strict = ctl_select(s, IS_MEMBER | HAS_SECRET, IS_STRICT).count == 0;
+        item->page = is_strict ? ctl_topics[TOPIC_VOIDED].page : item->page;
+        ctl_item_advise(item, "Only if no such shares exist, %s.",
+                        is_strict ? "the custodians void the entry"
+                                  : "the owner skips the entry with `rotate --skip`");
     }
     return missing != 0;
 }

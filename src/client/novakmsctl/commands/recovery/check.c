@@ -21,6 +21,7 @@ enum problem {
     UNUSABLE,
     REGISTRY,
     OLD_GENERATION,
+    MISSING_ENTRY,
     OTHER_BRANCH,
     OLD_LIST,
     NO_PENDING,
@@ -44,6 +45,9 @@ static const struct {
                    "Ask the owner of KMSRegistry why it was changed." },
     [OLD_GENERATION] = { "old_generation", "The chain has a newer generation than the folder.",
                          SYNC "." THEN_COPY },
+    [MISSING_ENTRY] = { "missing_entry",
+                        "The chain has an entry whose secret neither the folder nor the node has.",
+                        "Keep your shares, and tell the operator; see " CTL_WRONG_ENTRY_PAGE "." },
     [OTHER_BRANCH] = { "other_branch",
                        "The nodes use another branch of generations than the folder.",
                        "Keep this folder as it is, because their shares do not recover its "
@@ -209,6 +213,13 @@ static RC check_chain(struct checking *c, const struct ctl_nodes *nodes, struct 
     c->has[OLD_GENERATION] =
         c->has[OLD_GENERATION] ||
         (node != NULL && ctl_recovery_generations(node)->missing > text.generation);
+    const Novakms__V1__RecoveryGenerations *own =
+        node == NULL ? NULL : ctl_recovery_generations(node);
+    if (own != NULL && own->is_strict && own->newest == text.generation &&
+        own->missing > own->newest) {
+        c->has[OLD_GENERATION] = false; /* No sync could fetch that share. */
+        c->has[MISSING_ENTRY] = true;
+    }
     return OK;
 }
 
@@ -302,9 +313,10 @@ static enum ctl_exit tell(const struct checking *c, enum ctl_exit examined) {
     return code;
 }
 
+/* A sync reports a lapsing entry itself. Here it would be that of a node which has just begun to serve. */
 static enum ctl_exit tell_first(const struct checking *c, enum ctl_exit examined) {
     for (size_t i = 0; i < PROBLEM_COUNT; i++) {
-        if (c->has[i] && i != THRESHOLD) {
+        if (c->has[i] && i != THRESHOLD && i != LAPSES) {
             ctl_complain("your folder is not ready. %s %s", problems[i].detail, problems[i].action);
             return CTL_OTHER;
         }

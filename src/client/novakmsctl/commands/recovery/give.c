@@ -259,11 +259,12 @@ static bool check_node(const struct gift *gift) {
     const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(gift->node);
     if (has_text(gift->share) && !state->is_waiting &&
         !ctl_recovery_lacks(gift->node, text->generation)) {
-        ctl_complain("the share is of generation %" PRIu32
-                     ", which the cluster already has. It lacks "
-                     "generation %" PRIu32 ": submit your file share-N-generation-%" PRIu32
-                     "-*.age. Nothing was given.",
-                     text->generation, generations->missing, generations->missing);
+        ctl_complain(
+            "the share is of generation %" PRIu32 ", which the cluster already has. It lacks "
+            "generation %" PRIu32 ": submit your file share-N-generation-%" PRIu32
+            "-*.age.%s Nothing was given.",
+            text->generation, generations->missing, generations->missing,
+            generations->is_strict ? " If nobody has one, see " CTL_WRONG_ENTRY_PAGE "." : "");
         return false;
     }
     return true;
