@@ -32,7 +32,8 @@ def await_report(app: OwnedApp, text: str) -> None:
     logged = re.findall("agent.loss .*", app.log.read_text())
     assert len(logged) == len(set(logged)), logged
     done = app.owner("app check", code=None)
-    assert text in done.stdout + done.stderr
+    message = next(line for line in logged if text in line).removeprefix("agent.loss ")
+    assert (text if "majority" in text else message) in done.stdout + done.stderr  # With its dates.
 
 
 def await_restore(app: OwnedApp) -> None:
@@ -64,6 +65,8 @@ def test_a_node_without_the_data_does_not_deny_a_loss(app: OwnedApp) -> None:
     await_restore(app)
     done = app.owner("app check --strict", code=1)
     assert "cannot be ruled out" in done.stdout + done.stderr
+    done = app.owner("restore ../operator/kms.backup --app novakms.app" + SIGNED, code=1)
+    assert "the cluster's owner signs" in done.stderr
 
 
 def interrupt_restore(app: OwnedApp) -> None:

@@ -151,6 +151,7 @@ def test_only_the_owner_restores_a_part_of_the_data(app: OwnedApp) -> None:
     for selection in "balance", "--prefix b", "", "--salvage":
         done = app.people.attempt(f"restore kms.backup --app-id 2 {selection} --yes" + signer(app) + KEY)
         assert done.returncode == PERMISSION and "only the app's owner" in done.stderr, done.stderr
+    assert "only the app's owner" in app.people.attempt("restore kms.backup --app-id 2" + KEY).stderr
     assert "serves data" in app.people.attempt("restore kms.backup --yes" + KEY).stderr
     assert balance() == "b'0'"
 

@@ -39,6 +39,10 @@ static RC read_gap(const struct state_own *own, struct span key, struct audit_ga
     return audit_gap_read(&r, out);
 }
 
+static RC read_hold_id(const uint8_t hold[static REPLICA_HOLD_BYTES], uint64_t *out) {
+    return read_u64(&(struct reader){ hold + (REPLICA_HOLD_BYTES - 8), 8 }, out);
+}
+
 /* ---- Recording ---- */
 
 RC audit_gaps_note(const struct state_own *own, struct audit_gap gap, uint64_t id,
@@ -63,9 +67,8 @@ RC audit_gaps_note(const struct state_own *own, struct audit_gap gap, uint64_t i
 RC audit_gaps_note_loss(const struct state_own *own, const uint8_t hold[static REPLICA_HOLD_BYTES],
                         uint64_t backup_unix_ms) {
     struct audit_gap gap = gap_until(AUDIT_GAP_DATA_LOST, 0);
-    struct reader random = { hold + (REPLICA_HOLD_BYTES - 8), 8 };
     uint64_t id = 0;
-    TRY(read_u64(&random, &id));
+    TRY(read_hold_id(hold, &id));
     /* The new history replaces the only trace of a loss under 0.2.0. */
     TRY(state_history_undated_loss(own, &gap.to_unix_ms));
     TRY(gap.to_unix_ms == 0 ? OK : audit_gaps_note(own, gap, 0, 0));
@@ -194,11 +197,15 @@ RC audit_gaps_losses(const struct state_own *own,
     struct state_store_page page = { 0 };
     uint64_t undated_unix_ms = 0;
     const bool is_confirmed = present_cause(own->shared) == AUDIT_GAP_NONE;
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    uint64_t hold_id = 0;
     *count = 0;
     /* The node serves before the audit log's writer has recorded a lost majority. */
     (void)state_store_lock(own->shared->kv);
     uint64_t unrecorded = replica_loss_number(own->shared->replica);
+    const bool is_held = replica_is_held(own->shared->replica, hold);
     state_store_unlock(own->shared->kv, false);
+    TRY(read_hold_id(hold, &hold_id));
     arena_init(&arena, ARENA_BYTES);
     TRY(state_history_undated_loss(own, &undated_unix_ms));
     TRY(find_keys(own, SCOPE_ALL, &arena, &page));
@@ -207,7 +214,9 @@ RC audit_gaps_losses(const struct state_own *own,
             read_loss(own, (struct span){ page.entries[i].key, page.entries[i].key_len });
         const bool is_majority = loss.cause == AUDIT_GAP_MAJORITY_LOST;
         unrecorded = is_majority && loss.id == unrecorded ? 0 : unrecorded;
-        if (is_majority || loss.cause == AUDIT_GAP_DATA_LOST || loss.cause == AUDIT_GAP_UNKNOWN) {
+        /* A loss gets its final dates when its wait for a restore ends. */
+        const bool is_over = loss.cause == AUDIT_GAP_DATA_LOST && !(is_held && loss.id == hold_id);
+        if (is_majority || is_over || loss.cause == AUDIT_GAP_UNKNOWN) {
             out[(*count)++] = loss;
         }
     }

@@ -65,6 +65,10 @@ static enum ctl_exit refuse(const struct ctl_options *o, enum ctl_identity_use i
                      "accept %s. Make the call in the application, or rehearse it with --dev-dir. "
                      "Nothing was sent.",
                      o->command->name);
+    } else if (strcmp(o->command->name, "restore") == 0) {
+        ctl_complain("on AppRegistry, only the app's owner can restore a part of its data. They "
+                     "need the backup, and "
+                     "their application file: --app FILE. Nothing was sent.");
     } else {
         ctl_complain("on AppRegistry, %s needs the application file: --app FILE%s. Without its "
                      "signer, the node could have "

@@ -162,7 +162,7 @@ static enum ctl_exit read_selection(struct restoring *r) {
     *wanted =
         (struct backup_wanted){ .is_all = o->app_id == 0, .app_id = o->app_id, .keys = r->keys };
     if (wanted->is_all && o->prefix != NULL) {
-        ctl_complain("keys and --prefix need --app-id N, to name their application.");
+        ctl_complain("keys and --prefix need --app-id N or --app FILE.");
         return CTL_USAGE;
     }
     for (unsigned i = 1; !wanted->is_all && i < o->operand_count; i++, wanted->key_count++) {
@@ -252,7 +252,8 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
         ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");
     }
     if (is_held != r->wanted.is_all) {
-        ctl_complain(is_held ? "the cluster is awaiting a full restore: leave out --app-id."
+        ctl_complain(is_held ? "the cluster is awaiting a full restore, which the cluster's owner "
+                               "signs: they leave out --app-id and --app."
                              : "the cluster serves data: only a selective restore, with --app-id, "
                                "is possible.");
         return CTL_OTHER;
@@ -577,9 +578,7 @@ static enum ctl_exit add_file(struct files *files, const struct ctl_options *o,
     r->path = o->operands[files->count];
     files->at[files->count++] = r;
     if (files->count > 1 && strcmp(r->path, "-") != 0 && access(r->path, F_OK) != 0) {
-        ctl_complain(
-            "%s is not a file; keys and --prefix need --app-id N, to name their application.",
-            r->path);
+        ctl_complain("%s is not a file; keys and --prefix need --app-id N or --app FILE.", r->path);
         return CTL_USAGE;
     }
     CTL_TRY(read_selection(r));
