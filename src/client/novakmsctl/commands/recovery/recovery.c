@@ -214,12 +214,12 @@ void ctl_recovery_print_missing(const struct ctl_node *node, uint32_t generation
            "yield it: custodians submit their files share-N-generation-%" PRIu32
            "-*.age with `novakmsctl recovery give`. ",
            generation, generation);
-    if (lacks_pin) {
+    if (ctl_recovery_generations(node)->is_strict) {
+        printf("Only if the entry is wrong, the last real generation's shares suffice; then the "
+               "custodians void it, as `novakmsctl rotate --status` shows\n");
+    } else if (lacks_pin) {
         printf(
             "The build pins a generation, and serves only with shares of it or of a descendant\n");
-    } else if (ctl_recovery_generations(node)->is_strict) {
-        printf("Only if the entry is wrong, the custodians void it, as `novakmsctl rotate "
-               "--status` shows\n");
     } else {
         printf("Only if no such shares exist, the owner skips it with `novakmsctl rotate "
                "--skip %" PRIu32 "`\n",
