@@ -166,9 +166,10 @@ def test_only_the_sources_of_this_clusters_folder_change(user: User, genuine: st
     before = user.files()
     change(0)
     assert user.files() == {**before, file: text.replace(urls, urls + "/new").encode()}
-    for old in f'"{CHAIN_ID}"', created(genuine, 1):
-        file.write_text(text.replace(old, "1"))
-        assert "another CHAIN_ID or" in change(1)
+    for name in ("CHAIN_ID", "KMS_APP_ID", "NOVA_APP_REGISTRY_ADDRESS", "KMS_REGISTRY_ADDRESS",
+                 "KMS_GENERATIONS_ADDRESS"):
+        file.write_text(re.sub(name + ".*", name + "=7", text))
+        assert f"another {name} than" in change(1)
     assert "kms.config has another" in user.run(1, "doctor", "--cluster", "kms.cluster").stderr
     file.write_text(text)
     file.symlink_to(file.rename(user.home / "elsewhere"))

@@ -260,10 +260,12 @@ def test_a_fork_is_pinned_too(reader: Reader) -> None:
     reader.run(line + " --cluster kms.cluster", status=1)
     registry = reader.state["kms_registry"]
     file.write_text(re.sub("(?<=ARG NOVA_KMS_REGISTRY=).*", registry, file.read_text()))
-    reader.run(line + " --cluster kms.cluster")
+    assert "lacks the line" not in reader.run(line + " --cluster kms.cluster 2>&1")
     assert f"ARG NOVA_KMS_PINNED_GENERATION={reader.secret_hash()}\n" in file.read_text()
     assert re.search(r"\nARG SNAPSHOT=\d{8}T", file.read_text())
     assert listed.read_bytes() == b"strict on\r\n# Ours.\r\n"
+    listed.write_text("stict on\n")
+    assert 'lacks the line "strict on"' in reader.run(line + " --cluster kms.cluster 2>&1")
 
 
 def test_upgrade(reader: Reader) -> None:

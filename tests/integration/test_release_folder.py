@@ -163,6 +163,7 @@ def test_a_change_during_the_build_has_no_effect(plain: World) -> None:
     (ENV, "SNAPSHOT=20991301T000000Z", "not a valid time"),
     (LIST, "strict off", "repeats"), (LIST, "stict on", "must begin"), (LIST, KEY, "repeats"),
     (LIST, "approval off", "must be on"), (LIST, KEY[:-6] + "q" * 6, "must begin"),
+    (LIST, "reviewed 1 # Ours.", "a comment needs"),
     (LIST, "reviewed 129", "to 128"), (LIST, "detached 0x12", "64 hex"),
     (LIST, "# public key: age1" + "q" * 58, "line of its own"), (LIST, "# AGE-SECRET-KEY-1", "private"),
     (PEM, "text", "only certificates"), (PEM, TEST_ROOT, "repeats"),
@@ -253,6 +254,7 @@ def test_a_converted_fork_trusts_the_same(world: World) -> None:
     def convert(fork: Clone, code: int) -> str:
         return run(ROOT / "tools/release/convert-fork", fork.path, "kms.config", cwd=operator.path,
                    code=code).stderr
+    assert "has no Dockerfile" in convert(Clone(operator.path.with_name("empty"), world), 1)
     assert "not configured for plain Nitro" in convert(custodian, 1)
     operator.set(NOVA_KMS_PINNED_GENERATION=PIN)
     operator.edit("Dockerfile", "MAX=192\n", "MAX=1024\nENV NODE_HTTP_API=false\nENV LOG_LEVEL DEBUG\n")

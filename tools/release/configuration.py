@@ -231,6 +231,8 @@ def parse_custodians(path: Path, lines: list[Line]) -> str:
         word = line.text.split()[0]
         word, rest = word.lower(), line.text[len(word):].strip()
         if word in KEYWORDS:
+            if "#" in rest:
+                raise line.error("a comment needs a line of its own")
             rules.append(f"{word} {line.check(word, rest.lower(), KEYWORDS[word])}")
             line.claim(rules[-1] if word == "detached" else word, seen)
             if sum(rule.startswith("detached") for rule in rules) > DETACHED_COUNT_MAX:

@@ -214,6 +214,22 @@ static bool pin_folder(const struct ctl_build_pin *pin, struct ctl_document *d) 
     return true;
 }
 
+static bool is_strict(const struct ctl_document *list) {
+    return text_is(ctl_document_value(list, "strict"), "on");
+}
+
+void ctl_build_expect_strict(const struct ctl_folder *folder, const struct wallet *kms_registry) {
+    static struct ctl_document list;
+    const char *path = folder->exists ? folder->custodians : CUSTODIANS;
+    if ((folder->exists || ctl_build_is_fork(kms_registry)) && ctl_document_load(path, &list) &&
+        !is_strict(&list)) {
+        ctl_warn("warning: the cluster has strict nodes, but %s lacks the line \"strict on\". "
+                 "Unless you mean to give that up, add the line, and then run `novakmsctl upgrade "
+                 "VERSION --pin`.",
+                 path);
+    }
+}
+
 static RC set_review(struct ctl_document *list, const struct rotation_review *review) {
     char line[96];
     char hash[HEX_TEXT_BYTES(GENERATION_HASH_BYTES)];
@@ -237,7 +253,7 @@ static bool pin_review(const struct ctl_build_pin *pin, const char *path,
         ctl_complain("nothing was pinned: %s is missing, or is not a small UTF-8 file.", path);
         return false;
     }
-    if (!text_is(ctl_document_value(list, "strict"), "on")) {
+    if (!is_strict(list)) {
         return true;
     }
     if (pin->review == NULL) {

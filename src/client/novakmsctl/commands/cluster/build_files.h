@@ -59,3 +59,5 @@ struct ctl_build_pin {
 /* Writes the pin and today's SNAPSHOT into the folder if it exists, or else into ./Dockerfile. With "strict on",
  * it also replaces the review in custodians.txt. Otherwise like ctl_build_set_sources. */
 bool ctl_build_pin(const struct ctl_build_pin *pin);
+/* For a cluster with strict nodes: warns if its folder, or else its fork in the working directory, is not strict. */
+void ctl_build_expect_strict(const struct ctl_folder *folder, const struct wallet *kms_registry);

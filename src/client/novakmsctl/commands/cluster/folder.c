@@ -48,13 +48,43 @@ const struct ctl_folder *ctl_folder_find(const char *cluster_path) {
     return &folder;
 }
 
+static bool has_number(const struct ctl_document *d, const char *name, uint64_t expected) {
+    uint64_t number = 0;
+    return env_read_number(ctl_document_value(d, name), &number) && number == expected;
+}
+
+static bool has_address(const struct ctl_document *d, const char *name,
+                        const struct wallet *expected) {
+    char address[WALLET_TEXT_BYTES];
+    return text_is(ctl_document_value(d, name), wallet_format(expected, address));
+}
+
+/* Returns the first difference, or NULL. */
+static const char *compare_contracts(const struct ctl_document *d,
+                                     const struct ctl_cluster_file *cluster) {
+    if (!has_number(d, "CHAIN_ID", cluster->chain_id)) {
+        return "has another CHAIN_ID than this cluster";
+    }
+    if (!has_number(d, "KMS_APP_ID", cluster->kms_app_id)) {
+        return "has another KMS_APP_ID than this cluster";
+    }
+    if (!has_address(d, "NOVA_APP_REGISTRY_ADDRESS", &cluster->app_registry)) {
+        return "has another NOVA_APP_REGISTRY_ADDRESS than this cluster";
+    }
+    if (!has_address(d, "KMS_REGISTRY_ADDRESS", &cluster->kms_registry)) {
+        return "has another KMS_REGISTRY_ADDRESS than this cluster";
+    }
+    if (!has_address(d, "KMS_GENERATIONS_ADDRESS", &cluster->kms_generations)) {
+        return "has another KMS_GENERATIONS_ADDRESS than this cluster";
+    }
+    return NULL;
+}
+
 /* Returns why the folder cannot be used, or NULL. The folder may come from a former operator, so a write must not
  * follow a link. */
 static const char *load(const struct ctl_folder *folder, const struct ctl_cluster_file *cluster,
                         struct ctl_document *d) {
     const char *const paths[] = { folder->settings, folder->custodians, folder->authorities };
-    char address[WALLET_TEXT_BYTES];
-    uint64_t chain_id = 0;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         struct stat info;
         if (lstat(paths[i], &info) == 0 && !S_ISREG(info.st_mode)) {
@@ -64,14 +94,7 @@ static const char *load(const struct ctl_folder *folder, const struct ctl_cluste
     if (!ctl_document_load(folder->settings, d)) {
         return "has no readable settings.env in UTF-8";
     }
-    /* The same deployment has the same addresses on every chain. */
-    if (!env_read_number(ctl_document_value(d, "CHAIN_ID"), &chain_id) ||
-        chain_id != cluster->chain_id ||
-        !text_is(ctl_document_value(d, "KMS_REGISTRY_ADDRESS"),
-                 wallet_format(&cluster->kms_registry, address))) {
-        return "has another CHAIN_ID or KMS_REGISTRY_ADDRESS than this cluster";
-    }
-    return NULL;
+    return compare_contracts(d, cluster);
 }
 
 bool ctl_folder_load(const struct ctl_folder *folder, const struct ctl_cluster_file *cluster,

@@ -460,6 +460,10 @@ enum ctl_exit ctl_doctor(const struct ctl_options *o, struct ctl_nodes *nodes) {
     if (!check_registry(run)) {
         return CTL_USAGE;
     }
+    if (ctl_select(&run->survey, IS_MEMBER | IS_STRICT, 0).count > 0) {
+        ctl_build_expect_strict(ctl_folder_find(o->cluster.path),
+                                &run->survey.contracts.kms_registry);
+    }
     if (o->doctor.pins) {
         return pin(run);
     }
