@@ -6,8 +6,8 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'app derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery' ;;
-    'app') echo 'init pin show check create allow grants revoke delay transfer serve suspend key' ;;
+    '') echo 'app derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery exit' ;;
+    'app') echo 'init pin show check create allow grants revoke delay transfer serve suspend registrar key' ;;
     'app key') echo 'add rotate activate retire sync' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
@@ -15,8 +15,10 @@ _novakmsctl_operands() {
     'request') echo 'show sign' ;;
     'custodian') echo 'sync' ;;
     'recovery') echo 'status fetch check give resume' ;;
+    'exit') echo 'kit open' ;;
     'help') echo 'developer owner operator custodian options all' ;;
     'app transfer') echo 'none' ;;
+    'app registrar') echo 'none' ;;
     'batch') echo 'derive get put FILE' ;;
     'verify-statement') echo 'FILE' ;;
     'cluster init') echo 'FILE' ;;
@@ -45,6 +47,8 @@ _novakmsctl_values() {
     *' --at') echo '' ;;
     *' --attestation-root') echo '' ;;
     *' --backup') echo '' ;;
+    *' --backup-file') echo 'FILE' ;;
+    *' --backup-hash') echo '' ;;
     *' --before') echo '' ;;
     *' --chain-ca') echo 'FILE' ;;
     *' --chain-id') echo '' ;;
@@ -58,10 +62,12 @@ _novakmsctl_values() {
     *' --dev-dir') echo 'DIR' ;;
     *' --document') echo 'FILE' ;;
     *' --durability') echo 'local one-peer quorum' ;;
+    *' --encryption-context') echo '' ;;
     *' --env-file') echo 'FILE' ;;
     *' --expected-public-key') echo '' ;;
     *' --file') echo 'FILE' ;;
     *' --final-generation') echo '' ;;
+    *' --form') echo 'hex keystore wif solana base58 pem age' ;;
     'public-key --format') echo 'hex base64 raw pem jwk address' ;;
     'verify-statement --format') echo 'hex base64 raw pem jwk address' ;;
     *' --format') echo 'hex base64 raw' ;;
@@ -87,6 +93,7 @@ _novakmsctl_values() {
     *' --lifetime') echo '' ;;
     *' --like') echo 'FILE' ;;
     *' --limit') echo '' ;;
+    *' --losses-before') echo '' ;;
     *' --measurement') echo '' ;;
     *' --name') echo '' ;;
     *' --network') echo 'mainnet testnet signet regtest' ;;
@@ -99,6 +106,7 @@ _novakmsctl_values() {
     'recovery fetch --out') echo 'DIR' ;;
     *' --out') echo 'FILE' ;;
     *' --owner') echo '' ;;
+    *' --password-file') echo 'FILE' ;;
     *' --pcr') echo '' ;;
     *' --permission') echo 'FILE' ;;
     *' --prefix') echo '' ;;
@@ -124,6 +132,7 @@ _novakmsctl_values() {
     *' --since') echo '' ;;
     *' --skip') echo '' ;;
     *' --stop-with') echo '' ;;
+    *' --strict-rule') echo '' ;;
     *' --submit') echo 'FILE' ;;
     *' --text') echo 'FILE' ;;
     *' --timeout') echo '' ;;
@@ -133,7 +142,9 @@ _novakmsctl_values() {
     *' --type') echo 'xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256' ;;
     *' --until') echo '' ;;
     *' --user') echo '' ;;
+    *' --users') echo 'FILE' ;;
     *' --version') echo '' ;;
+    *' --void-through') echo '' ;;
     *) return 1 ;;
     esac
 }
@@ -150,7 +161,7 @@ _novakmsctl() {
             first=$(_novakmsctl_operands help)
         else
             case $command in
-            '' | 'app' | 'app key' | 'key' | 'secret' | 'cluster' | 'request' | 'custodian' | 'recovery')
+            '' | 'app' | 'app key' | 'key' | 'secret' | 'cluster' | 'request' | 'custodian' | 'recovery' | 'exit')
                 command+=${command:+ }$text
                 ;;
             *) operand_count=$((operand_count + 1)) ;;

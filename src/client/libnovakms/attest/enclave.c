@@ -96,7 +96,7 @@ static void explain_missing_grant(const struct enclave_refusal *r, struct status
     }
     status_set(why, STATUS_PERMISSION_DENIED,
                "app %" PRIu64 " has no grant for this image (PCR0 %s...%s) %s. The owner runs, on "
-                              "their own build: novakmsctl app allow pcrs.json %s",
+               "their own build: novakmsctl app allow pcrs.json %s",
                r->file->app_id, r->facts->pcr0, r->facts->has_upper_pcrs ? ", PCR16+" : "",
                r->file->hosts.is_any ? "on any host" : "with this IAM role",
                app_file_options(r->file, app));

@@ -8,11 +8,11 @@
 #define REPEAT                                                                                  \
     "A node reports a fault for three times REGISTRY_REFRESH_SECONDS after its end, so repeat " \
     "this command in a minute. "
-#define REPLACE                                                                                  \
-    REPEAT                                                                                       \
-        "If the fault stays, fix the cause that the list of instances shows, or replace the "    \
-        "source: run `novakmsctl cluster init FILE --chain-sources A,B,C` where you build, and " \
-        "upgrade."
+#define REPLACE                                                                              \
+    REPEAT                                                                                   \
+    "If the fault stays, fix the cause that the list of instances shows, or replace the "    \
+    "source: run `novakmsctl cluster init FILE --chain-sources A,B,C` where you build, and " \
+    "upgrade."
 #define RECONNECT                                                                           \
     REPEAT "If the fault stays, fix the network or egress of these nodes' hosts: the same " \
            "sources work for another node."
