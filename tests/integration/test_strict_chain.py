@@ -8,7 +8,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from scenario import Member, await_state, page, server_options
 from strict_site import Site, strict_site
+from users import User
 
 
 @pytest.fixture(name="site")
@@ -84,3 +86,22 @@ def test_a_build_that_omits_a_generation_in_use_does_not_serve(site: Site) -> No
     assert not state.is_complete and not state.held
     site.await_reason(joiner, "which this strict build refuses")
     site.assert_keys(1)
+
+
+def test_a_declaration_permits_a_backup_during_a_halt(site: Site) -> None:
+    site.append_wrong(1, site.world.hash)
+    site.net.start_sources(0)
+    node = Member(site.net, site.add(settings={"HEAD_STALL_SECONDS": "8"}))
+    site.until(2, "it misses the entry", lambda state: state.missing)
+    site.assert_keys(2)
+    site.net.stop_blocks()
+    await_state("it sees the halt", lambda: "chain_halted" in page(node, "/status")[1], node, every_s=1)
+    assert "wrong-entry.md" in site.owner(
+        2, "backup", site.directory / "refused", "--unproven", code=None).stderr
+
+    root = "0x" + site.world.hash.hex()
+    for user in site.users:
+        words = "approve", "--yes", *user.key, *server_options(node)
+        user.run(*words, "--final-generation", root, "--void-through", 1)
+    back_up(site, 2)
+    assert "has halted; retry" in User.run(user, *words, "--backup", root, code=5).stderr

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rows of ApprovalService (dispatch/method.h). */
 #include "auth_base/rules.h"
+#include "ethereum/sources.h"
 #include "features/approval/feature.h"
 #include "features/approval/internal.h"
 #include "features/approval/service.h"
@@ -44,9 +45,22 @@ static RC admit(struct method_call *m) {
                           METHOD_RETRY_AFTER_MS);
 }
 
+/* A strict node's last backup may need a declaration, which gives no authority during a halt. No other decision
+ * passes approval_check_custodian with a voided entry. */
+static RC check_submission(struct method_call *m, const Novakms__V1__SubmitApprovalRequest *in) {
+    const bool voids = in->decision != NULL && in->decision->last_voided_entry != 0;
+    if (!voids && sources_halt_until_ms(m->env->shared.sources) != 0) {
+        return FAIL(&m->why, UNAVAILABLE,
+                    "the chain has halted; retry when it has caught up. Until then, you can take "
+                    "backups and disable keys");
+    }
+    return approval_check_custodian(m, in);
+}
+
 METHOD(ApprovalService_ListApprovals, ANYBODY, ALWAYS, NOTHING, RESUMABLE, approval_list_decisions,
        "list_approvals", .admit = admit);
 METHOD(ApprovalService_GetApprovalChallenge, ANYBODY, ALWAYS, NOTHING, RESUMABLE,
        approval_get_challenge, "get_approval_challenge", .admit = admit);
-METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, ALWAYS, EFFECTS, approval_check_custodian,
-               RESUMABLE, approval_submit, "submit_approval", .admit = admit);
+METHOD_CHECKED(ApprovalService_SubmitApproval, CUSTODIAN, ALWAYS, EFFECTS, check_submission,
+               RESUMABLE, approval_submit, "submit_approval", .admit = admit,
+               .works_in_halt = true);
