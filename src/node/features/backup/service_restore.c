@@ -27,8 +27,6 @@ struct request {
     struct backup_wanted wanted;
     struct backup_claim claim;
     uint64_t salvage_count;
-    bool is_held;
-    uint8_t hold[REPLICA_HOLD_BYTES]; /* The current one. */
 };
 
 static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
@@ -182,7 +180,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
                     STORE_KEY_BYTES_MAX);
     }
     if (given == NULL) {
-        memcpy(terms->hold, r->hold, sizeof(terms->hold));
+        (void)dispatch_is_held(c->service->cfg.shared, terms->hold);
         return OK;
     }
     if (given->selection != NULL) {
@@ -214,7 +212,6 @@ static RC read_request(struct backup_call *c, struct request *r) {
     TRY(backup_call_read_header(c, in->header));
     TRY(open_end(c, in->end, r->salvage_count > 0, &r->end));
     TRY(read_wanted(c, in, &r->wanted));
-    r->is_held = dispatch_is_held(c->service->cfg.shared, r->hold);
     return read_claim(c, r);
 }
 
@@ -232,18 +229,20 @@ RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupR
     span_equal((struct span){ (a), sizeof(a) }, (struct span){ (b), sizeof(b) })
 
 /* A full restore needs a cluster that awaits one, and a selective restore needs a cluster that
- * serves data. A takeover supplies its own data. */
+ * serves data. A takeover supplies its own data. The caller holds the service's mutex, which excludes a resume. */
 static RC check_state(struct backup_call *c, const struct request *r) {
     const char *reason = NULL;
-    if (r->is_held && dispatch_explain_hold(r->hold, &c->why)) {
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    const bool is_held = dispatch_is_held(c->service->cfg.shared, hold);
+    if (is_held && dispatch_explain_hold(hold, &c->why)) {
         c->why.code = STATUS_FAILED_PRECONDITION;
         return ERR(DENIED);
     }
-    if (r->is_held && !r->wanted.is_all) {
+    if (is_held && !r->wanted.is_all) {
         reason = "the cluster is awaiting a full restore: leave out the app and its keys";
-    } else if (!r->is_held && r->wanted.is_all) {
+    } else if (!is_held && r->wanted.is_all) {
         reason = "the cluster serves data: only a selective restore of one app is possible";
-    } else if (r->is_held && !SAME_BYTES(r->hold, r->claim.terms.hold)) {
+    } else if (is_held && !SAME_BYTES(hold, r->claim.terms.hold)) {
         reason = "signature: is for another loss of data; sign the current text";
     }
     if (reason != NULL) {

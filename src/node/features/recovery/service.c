@@ -3,6 +3,7 @@
  * recovery.h. */
 #include "features/recovery/service.h"
 
+#include "features/backup/feature.h"
 #include "features/backup/steps.h"
 #include "features/recovery/feature.h"
 #include "features/recovery/internal.h"
@@ -238,7 +239,13 @@ void recovery_serve_resume(const struct method_call *m, const Novakms__V1__Resum
     struct recovery *recovery = recovery_of(m->env);
     struct rpc_call *call = m->rpc;
     struct status why;
-    if (!recovery_resume(recovery, span_of(in->hold_id), &why)) {
+    /* Otherwise a restore on another worker could write a part of its file after the wait has ended. Each of its
+     * calls does a bounded amount of work. */
+    pthread_mutex_t *restoring = &backup_service_of(m->env)->mutex;
+    (void)pthread_mutex_lock(restoring);
+    const bool is_resumed = recovery_resume(recovery, span_of(in->hold_id), &why);
+    (void)pthread_mutex_unlock(restoring);
+    if (!is_resumed) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
