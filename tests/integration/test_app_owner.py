@@ -643,9 +643,12 @@ def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path)
     alice.app("check")
 
     alice.send(mallory.allow(app, b"briefly"))
-    alice.send(alice.revoke(3))
+    alice.send(alice.revoke(1, 3))
+    alice.send(alice.app("allow", "app.eif"))  # The owner's image has the newest grant again.
     assert "the removed grant 3 " in problems("app.eif")
-    alice.app("check", "app.eif", mallory.home / "pcrs.json")
+    assert "image 2, " in problems("app.eif", str(mallory.home / "pcrs.json"))
+    alice.app("check", "app.eif", "--reviewed", 3)
+    alice.app("check", "app.eif", "--reviewed", 5, code=2)
     for sliding in "1h", "2099-01-01":
         alice.app("check", "--losses-before", sliding, code=2)
 
@@ -656,7 +659,7 @@ def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path)
     alice.send(alice.type(problems().split("`")[1]))  # The advice cancels the change.
     alice.send(mallory.allow(app, b"foreign"))
     assert measurement_of(b"foreign") in alice.app("check").stderr
-    assert "grant 4 is for none of the named images" in problems("app.eif")
+    assert "grant 5 is for none of the named images" in problems("app.eif")
     alice.send(alice.app("transfer", mallory.address))
     assert f"offered to {mallory.address}" in problems("--owner", alice.address)
     mallory.send(alice.app("transfer", mallory.address, "--trust-owner", alice.address))

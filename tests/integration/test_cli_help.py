@@ -34,7 +34,7 @@ OPTIONS = {
     "app pin": f"{NODES} {ORIGIN} {HOSTS} app app-id signer",
     "app show": "app",
     "app check": f"{CALLER} {SIGNING} app like strict owner permission issued role trust-owner "
-                 "losses-before delay",
+                 "losses-before delay reviewed",
     "app create": f"{SENDING} owner delay",
     "app allow": f"{SENDING} app app-id role any-host pcr trust-owner",
     "app grants": f"{CLUSTER} rpc-url app app-id role",

@@ -114,6 +114,7 @@ _novakmsctl_values() {
     'cluster init --registry') echo '' ;;
     *' --registry') echo 'FILE' ;;
     *' --request') echo 'FILE' ;;
+    *' --reviewed') echo '' ;;
     *' --revoke-newer') echo '' ;;
     *' --role') echo '' ;;
     *' --rpc-url') echo '' ;;

@@ -19,7 +19,7 @@ struct review {
     struct grant images[CTL_OPERAND_COUNT_MAX]; /* Only their measurements count. */
     bool is_granted[CTL_OPERAND_COUNT_MAX];
     bool has_pending;
-    bool has_met_image; /* A named image has a current grant among those checked so far. */
+    bool has_met_image; /* A named image has a grant among those checked so far. */
     size_t problem_count;
     char app[APP_FILE_OPTIONS_BYTES]; /* For advice. */
 };
@@ -102,8 +102,8 @@ static bool match_images(struct review *r, const struct ctl_grant *grant) {
     for (unsigned i = 0; i < r->o->operand_count; i++) {
         if (span_equal((struct span){ r->images[i].measurement, GRANT_HASH_BYTES },
                        (struct span){ grant->terms.measurement, GRANT_HASH_BYTES })) {
-            r->is_granted[i] = true;
-            r->has_met_image = r->has_met_image || ctl_grant_is_current(grant);
+            r->is_granted[i] = r->is_granted[i] || ctl_grant_is_current(grant);
+            r->has_met_image = true;
             is_known = true;
         }
     }
@@ -152,21 +152,18 @@ static void check_grant(struct review *r, const struct ctl_grant *grant) {
     }
     if (ctl_grant_is_current(grant)) {
         check_current(r, grant, is_covered);
-    } else if (is_new && !is_covered && grant->state == CTL_GRANT_REMOVED) {
+        return;
+    }
+    /* Grants before a named image's first are taken for its predecessors. */
+    const bool is_other_code = !match_images(r, grant) && r->has_met_image;
+    if (is_new && grant->number > r->o->app.reviewed_number && grant->state == CTL_GRANT_REMOVED &&
+        (!is_covered || is_other_code)) {
         add_problem(
             r,
-            "the removed grant %" PRIu64
-            " gave access on other hosts than the file's. If it was yours, add its --role, or run "
-            "`novakmsctl app pin %s` with --owner. Otherwise move the application's funds now.",
-            grant->number, r->app);
-    } else if (is_new && grant->state == CTL_GRANT_REMOVED && r->has_met_image &&
-               !match_images(r, grant)) {
-        /* Grants before that of the oldest named image are taken for its predecessors. */
-        add_problem(
-            r,
-            "the removed grant %" PRIu64
-            " gave other code access, after a named image had its grant. If you have rolled it "
-            "back, name its image too. Otherwise move the application's funds now.",
+            "the removed grant %" PRIu64 " gave access %s. If it was yours, add --reviewed %" PRIu64
+            ". Otherwise move the application's funds now.",
+            grant->number,
+            is_covered ? "to other code than the named images" : "on other hosts than the file's",
             grant->number);
     }
 }
@@ -207,6 +204,10 @@ enum ctl_exit ctl_access_check(const struct ctl_options *o, const struct ctl_doc
     }
     CTL_TRY(ctl_target_open_id(o, o->app_id, &target));
     CTL_TRY(ctl_target_require_fresh(&target));
+    if (o->app.reviewed_number > target.record.grant_count) {
+        ctl_complain("--reviewed names a grant that does not exist yet.");
+        return CTL_USAGE;
+    }
     access->owner = target.record.owner;
     access->delay_s = target.record.delay_s;
     check_owner(&r, &target.record);

@@ -28,6 +28,7 @@ struct ctl_app_options {
         *current[CTL_APP_CURRENT_COUNT_MAX]; /* Lists of NAME=VERSION. Unused ones are NULL. */
     bool is_per_user;
     bool is_strict;
+    uint64_t reviewed_number;
     uint64_t losses_before_unix_ms;
 
     /* For AppRegistry. Unused places of a list are NULL. */

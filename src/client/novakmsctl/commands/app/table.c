@@ -58,6 +58,8 @@ static const struct cli_option options[] = {
     { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
       "Also fail while a key has a version of a retired generation, except for a wallet's former "
       "versions. Use it after a leak. On AppRegistry, also fail for a loss of data." },
+    { "reviewed", "GRANT", NULL, 0, cli_parse_u64, CTL_FIELD(app.reviewed_number),
+      "a grant's number", "Accept the removed grants up to this number, as after a rollback." },
     { "losses-before", "TIME", NULL, 0, parse_past_time, CTL_FIELD(app.losses_before_unix_ms),
       "a past date or RFC 3339 time",
       "Accept the cluster's losses of data before TIME, and fail for later ones." },
@@ -215,6 +217,7 @@ static const struct ctl_option_use file_options[] = { { .name = "app" }, { 0 } }
 static const struct ctl_option_use check_options[] = {
     { .name = "app" },
     { .name = "strict" },
+    { .name = "reviewed" },
     { .name = "losses-before" },
     { .name = "delay",
       .help =
