@@ -86,6 +86,18 @@ def test_release_0_4_with_a_detached_generation(tmp_path: Path) -> None:
     assert "generation 1 is missing" in kit.refuses(NOT_FOUND, "derive d --kdf nova-v1 --generation 1")
 
 
+@pytest.mark.parametrize("release", ["c50593f9"])
+def test_shares_with_a_backup_of_releases_0_3_and_0_4(tmp_path: Path, release: str) -> None:
+    files = VECTORS / release / "exit"
+    printed = dict(line.split() for line in (files / "output.txt").read_text().splitlines())
+    shares = [path for n in (1, 2) for path in (files / str(n), V2 / f"shares/key-{n}.txt")]
+    kit = make(tmp_path, 1001, *shares, "--backup-file", files / "kms.backup",
+               "--backup-hash", printed.pop("hash"))
+    assert printed == {**{f"wallet-{n}": kit.get("address wallet --version", n) for n in (1, 2)},
+                       **{f"disk-{n}": disk_key(kit, n) for n in (0, 1)}}
+    assert data(kit) == {b"greeting": b"hello", b"token": b"s3cret"}
+
+
 def test_the_shares_of_releases_0_1_and_0_2(tmp_path: Path) -> None:
     kit = make(tmp_path, 1001, *folders(V2 / "shares", 1, 2))
     assert [disk_key(kit, n)[:16] for n in (0, 1)] == ["0f903ea67b802f8d", "b3bb02fab78759fb"]
@@ -122,6 +134,8 @@ def test_release_0_2_with_lost_and_reused_versions(tmp_path: Path) -> None:
         assert make(tmp_path, 1001, *shares, *with_backup(V2 / name)).get("value greeting") == "hello"
     kit = make(tmp_path, 1001, *shares, *latest)
     assert data(kit) == {b"greeting": b"hello", b"token": b"s3cret"}
+    assert "versions 1 to 2" in kit.run("address wallet --version 1 --users -", stdin="ada").stderr
+    assert "no such app wallet" in kit.refuses(NOT_FOUND, "wallet")
     assert "Give --version, from 1 to 2" in kit.refuses(USAGE, "address wallet")
     for version, generation, is_lost in (1, 0, False), (2, 1, False), (2, 0, True), (3, 0, True):
         tag = f"v{version}-g{generation}"
@@ -240,6 +254,9 @@ def test_only_a_genuine_kit_opens(tmp_path: Path) -> None:
     later = Kit(SAMPLE.path, "--app", edited_app(tmp_path, "signer_generation=0", "signer_generation=1"))
     assert "generation 1 is missing" in later.refuses(PERMISSION, line)
     assert later.get(line, *other.trust[2:]) == PRINTED["address"]
+    pins = f"0={other.trust[3]}"
+    assert later.get(line, "--signer", pins) == PRINTED["address"]
+    later.refuses(PERMISSION, line, "--signer", f"{pins},1=0x{20 * '12'}")
     for length in 0, 12, 100, len(header) + 30, -1:
         file.write_bytes(SAMPLE.path.read_bytes()[:length])
         assert "is damaged" in Kit(file, *SAMPLE.trust).refuses(OTHER, line)
@@ -290,16 +307,20 @@ def test_a_variable_changes_no_derived_key_unnoticed() -> None:
 
 
 def test_a_list_of_users() -> None:
-    ids = ["ada", "a b:c#d%", "zoë", 300 * "x", ' "odd"\n']
-    text = "\ufeff" + "\r\n".join([*ids[:-1], "", json.dumps(ids[-1])])
+    ids = ["ada", "a b:c#d%", "zoë", 300 * "x", "12e4", ' "a|b"\n']
+    text = "\ufeff" + "\r\n".join([*ids[:-1], "", "  ", json.dumps(ids[-1])])
     rows = [json.loads(line) for line in SAMPLE.get("key users --users -", stdin=text).splitlines()]
     assert [row["id"] for row in rows] == ids and rows[0]["address"] == PRINTED["address"]
     assert rows[1]["name"] == "users#a%20b%3Ac%23d%25"
     for row in rows:
         assert row["address"] == SAMPLE.get("address users --user", row["id"])
         assert row["address"] == address_of(row["private_key"])
-    assert "private_key" not in SAMPLE.run("address users --users -", stdin=text).stdout
-    for line in "bob ", "bob\t7", '"bob', '""', "\ufeffbob":
+    done = SAMPLE.run("address users --users -", stdin=text)
+    assert "private_key" not in done.stdout
+    assert PRINTED["address"] in done.stderr and "Ids: 6." in done.stderr
+    assert "white space at an end. Remove" in SAMPLE.refuses(USAGE, "key users --users -", stdin="bob ")
+    for line in ("bob\t7", '"bob', '""', "\ufeffbob", "bob\u200b", "42,bob", "bob;", "42|bob", '["bob"]',
+                 '{"id":42}', "42.0", "1.23457E+11", "(2 rows)"):
         assert "line 2" in SAMPLE.refuses(USAGE, "key users --users -", stdin="ada\n" + line)
 
 

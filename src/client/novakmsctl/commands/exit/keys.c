@@ -86,15 +86,30 @@ static enum ctl_exit compute(struct exit_opened *x, struct named_key_id *id, boo
                                              named_key_type_name(id->type));
 }
 
+/* Says on standard error which key is exported, so that the owner can compare it. */
+static void tell_key(const struct exit_opened *x, const struct named_key_id *id,
+                     const struct public_texts *texts) {
+    const uint32_t newest = exit_look_up(x, id->name, 0).newest_version;
+    if (x->o->json) {
+        return;
+    }
+    print_key(stderr, id, shown(texts));
+    (void)fputc('\n', stderr);
+    if (newest > 1 && !x->o->exit.is_aws) {
+        (void)fprintf(stderr,
+                      "The key has versions 1 to %" PRIu32 "; repeat this with each --version.\n",
+                      newest);
+    }
+}
+
 static enum ctl_exit put_one(struct exit_opened *x, bool is_private) {
     AUTO(exit_key_close) struct exit_key key = { 0 };
     struct exit_selection selected = { 0 };
     struct public_texts texts = { 0 };
     CTL_TRY(exit_select_named(x, &selected));
     CTL_TRY(compute(x, &selected.id, is_private, &key, &texts));
-    if (is_private && !x->o->json) {
-        print_key(stderr, &selected.id, shown(&texts));
-        (void)fputc('\n', stderr);
+    if (is_private) {
+        tell_key(x, &selected.id, &texts);
     }
     CTL_TRY(exit_report(x, key_json(&selected.id, &texts)));
     return exit_put_line(x, is_private ? key.text : shown(&texts));
@@ -102,42 +117,83 @@ static enum ctl_exit put_one(struct exit_opened *x, bool is_private) {
 
 /* ---- A list of users ---- */
 
-/* Returns a line's id as a JSON string that the caller owns. NULL if the id is in doubt, because each byte counts. */
-static json_t *read_id(struct span line) {
-    if (line.ptr[0] == '"') {
-        return json_loadb((const char *)line.ptr, line.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+/* Returns true for a number as a spreadsheet rewrites it: 42.0 or 1.2E+11. */
+static bool is_float(struct span line) {
+    json_auto_t *number = json_loadb((const char *)line.ptr, line.len, JSON_DECODE_ANY, NULL);
+    return json_is_real(number) && (text_find(line, ".").len > 0 || text_find(line, "+").len > 0);
+}
+
+/* Returns why an unquoted line is probably not just an id, or NULL. */
+static const char *find_doubt(struct span line) {
+    static const char *const invisible[] = { "\u00a0",       "\u00ad", "\u200b",
+                                             "\u200c",       "\u200d", "\xe2\x80\x8e",
+                                             "\xe2\x80\x8f", "\u2060", "\ufeff" };
+    for (size_t i = 0; i < sizeof(invisible) / sizeof(invisible[0]); i++) {
+        if (text_find(line, invisible[i]).len > 0) {
+            return "an invisible character";
+        }
     }
-    bool is_plain = text_trim(line).len == line.len && line.ptr[0] != '\'';
     for (size_t i = 0; i < line.len; i++) {
-        is_plain = is_plain && line.ptr[i] >= ' ';
+        if (line.ptr[i] < ' ' || line.ptr[i] == 0x7f) {
+            return "a tab, a lone CR or another control character";
+        }
+        if (strchr(",;|", line.ptr[i]) != NULL) {
+            return "a separator of columns (, ; or |)";
+        }
     }
-    return is_plain ? json_stringn((const char *)line.ptr, line.len) : NULL;
+    if (text_trim(line).len != line.len) {
+        return "white space at an end";
+    }
+    if (strchr("'[{(", line.ptr[0]) != NULL) {
+        return "a leading quote or bracket";
+    }
+    return is_float(line) ? "a number with a fraction or an exponent" : NULL;
+}
+
+/* Sets *out to a line's id, as a JSON string that the caller owns. Each byte selects the key. */
+static enum ctl_exit read_id(struct span line, json_t **out) {
+    const char *text = (const char *)line.ptr;
+    const bool is_quoted = text[0] == '"';
+    const char *doubt = is_quoted ? NULL : find_doubt(line);
+    if (doubt != NULL) {
+        return EXIT_FAIL(USAGE,
+                         "the line has %s. Remove that, so that each line is one id. Only if the "
+                         "application's ids contain it, write them as JSON strings: jq -R . FILE",
+                         doubt);
+    }
+    *out = is_quoted ? json_loadb(text, line.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL)
+                     : json_stringn(text, line.len);
+    if (json_string_length(*out) == 0) {
+        return EXIT_FAIL(USAGE, "the line is not %s.",
+                         is_quoted ? "one nonempty JSON string" : "UTF-8");
+    }
+    return CTL_DONE;
 }
 
 static enum ctl_exit put_user(struct exit_opened *x, struct span line, bool is_private) {
     AUTO(exit_key_close) struct exit_key key = { 0 };
     struct exit_selection selected = { 0 };
     struct public_texts texts = { 0 };
-    json_auto_t *user = read_id(line);
+    json_auto_t *user = NULL;
+    CTL_TRY(read_id(line, &user));
     const struct span id = { (const uint8_t *)json_string_value(user), json_string_length(user) };
-    if (id.len == 0) {
-        return EXIT_FAIL(USAGE, "an id must be UTF-8. Write it as a JSON string if control "
-                                "characters, or quotes or white space around it, are part of it.");
-    }
     CTL_TRY(x->name == NULL ? exit_select(x, id, SPAN_EMPTY, &selected)
                             : exit_select(x, span_str(x->name), id, &selected));
     CTL_TRY(compute(x, &selected.id, is_private, &key, &texts));
+    if (x->output.len == 0) {
+        tell_key(x, &selected.id, &texts);
+    }
     json_t *row = with(key_json(&selected.id, &texts), "id", json_incref(user));
     return exit_put_json(x, is_private ? with(row, "private_key", json_string(key.text)) : row);
 }
 
-/* Unlike text_next_line, this keeps white space. */
+/* Unlike text_next_line, this keeps white space, unless the line has nothing else. */
 static struct span take_line(struct span *text) {
     const uint8_t *end = memchr(text->ptr, '\n', text->len);
     struct span line = { text->ptr, end == NULL ? text->len : (size_t)(end - text->ptr) };
     *text = end == NULL ? SPAN_EMPTY : (struct span){ end + 1, text->len - line.len - 1 };
     line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r' ? 1 : 0;
-    return line;
+    return text_trim(line).len == 0 ? SPAN_EMPTY : line;
 }
 
 static enum ctl_exit put_users(struct exit_opened *x, bool is_private) {
@@ -166,6 +222,10 @@ static enum ctl_exit put_users(struct exit_opened *x, bool is_private) {
     }
     if (count == 0 || count > USER_COUNT_MAX) {
         return EXIT_FAIL(USAGE, "%s must have 1 to %u ids.", input.name, USER_COUNT_MAX);
+    }
+    if (!x->o->json) {
+        (void)fprintf(stderr, "Ids: %zu. Compare the first key, shown above, with your records.\n",
+                      count);
     }
     return exit_report(x, json_pack("{s:o}", "count", ctl_json_u64(count)));
 }
@@ -196,7 +256,13 @@ enum ctl_exit exit_item_wallet(struct exit_opened *x) {
     AUTO(exit_key_close) struct exit_key key = { 0 };
     struct public_texts texts = { 0 };
     struct span value = SPAN_EMPTY;
-    CTL_TRY(exit_find(x, KIT_VALUE, span_str(x->name == NULL ? APP_WALLET : x->name), &value));
+    const struct span name = span_str(x->name == NULL ? APP_WALLET : x->name);
+    if (x->kit.backup_unix_ms != 0 && kit_find(&x->kit, KIT_VALUE, name) == NULL) {
+        return EXIT_FAIL(
+            NOT_FOUND,
+            "the kit's backup has no such app wallet. For a named key, use the item key NAME.");
+    }
+    CTL_TRY(exit_find(x, KIT_VALUE, name, &value));
     if (!read_wallet(value, &key)) {
         return EXIT_FAIL(
             OTHER,

@@ -7,6 +7,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "formats/public_key.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/common/input.h"
 
@@ -181,13 +182,22 @@ static enum ctl_exit authenticate(const struct exit_opened *x) {
                                "from your own records.",
                                pin);
     }
-    if (text_read_wallet(text_setting(o->signer), &signer).err != E_OK) {
-        return EXIT_FAIL(USAGE, "--signer must be 0x and 40 hex digits.");
-    }
-    for (size_t i = 0; i < KIT_GENERATION_COUNT; i++) {
-        if (x->kit.roots[i] != NULL && wallet_equal(&x->kit.signers[i], &signer)) {
-            return CTL_DONE;
+    const bool is_list = strchr(o->signer, '=') != NULL;
+    bool is_signed = false;
+    for (uint32_t i = 0; i < KIT_GENERATION_COUNT; i++) {
+        struct status why = { 0 };
+        const struct rc rc = public_key_select_signer(text_setting(o->signer), i, &signer, &why);
+        if (rc.err == E_INVALID) {
+            return EXIT_FAIL(USAGE,
+                             "--signer must be an address, or a list such as 0=0x...,1=0x...");
         }
+        /* In a list the newest generation decides, because an older one may have leaked. */
+        if (rc.err == E_OK && (is_list || !is_signed)) {
+            is_signed = x->kit.roots[i] != NULL && wallet_equal(&x->kit.signers[i], &signer);
+        }
+    }
+    if (is_signed) {
+        return CTL_DONE;
     }
     return EXIT_FAIL(PERMISSION, "--signer has not signed the kit. It is forged, is of another "
                                  "cluster, or lacks that generation.");
