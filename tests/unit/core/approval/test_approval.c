@@ -275,7 +275,9 @@ static void test_decisions_need_voters_and_authority(void **state) {
 /* ---- The roll ---- */
 
 static const struct approval_scope ours = { { 1 }, 1 };
-static const struct adoption_standing standing = { { 1 }, { 5 }, 1, true, true, false, false };
+static const struct adoption_standing standing = {
+    { 1 }, { 5 }, 1, true, true, false, false, false
+};
 
 static struct wallet member(uint32_t number) {
     struct wallet wallet = { 0 };

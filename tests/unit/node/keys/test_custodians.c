@@ -174,8 +174,10 @@ static void test_review(void **state) {
         assert_ok(custodians_read(span_str(text), &custodians, &why));
         assert_true(custodians.is_strict && custodians.review.last_entry == GENERATION_MAX);
         assert_int_equal(custodians.review.detached_count, i);
-        assert_true(
-            snprintf(text + strlen(text), sizeof(text) - strlen(text), DETACHED "%02x\n", i) > 0);
+        char line[128];
+        const int len = snprintf(line, sizeof(line), DETACHED "%02x\n", i);
+        assert_in_range(len, 1, sizeof(text) - strlen(text) - 1);
+        memcpy(text + strlen(text), line, strlen(line) + 1);
     }
     assert_int_equal(custodians.review.detached[3][GENERATION_HASH_BYTES - 1], 3);
     assert_err(custodians_read(span_str(text), &custodians, &why), MALFORMED);

@@ -35,9 +35,3 @@ const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]);
 /* Shows progress on a terminal, whenever the percentage changes. The last call must have done == total. */
 void ctl_progress(const char *what, uint64_t done, uint64_t total);
-
-/* Replaces *signer, which is the cluster, if the application's owner must sign this restore. Prints any error. */
-enum ctl_exit ctl_restore_find_signer(const struct ctl_options *o, struct novakms *client,
-                                      struct ctl_app *signer);
-/* Prints what to do if the error is a missing acceptance or the wrong signer. */
-void ctl_restore_advise(const struct novakms_result *result);

@@ -14,6 +14,7 @@
 #include "formats/backup_file.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/commands/backup/backup_path.h"
+#include "novakmsctl/commands/backup/restore_signer.h"
 #include "novakmsctl/commands/backup/restore_summary.h"
 #include "novakmsctl/commands/backup/salvage.h"
 #include "novakmsctl/common/chain.h"
