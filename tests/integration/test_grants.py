@@ -710,9 +710,9 @@ def test_a_node_of_release_0_4_exposes_nothing(world: World, app: Enclave) -> No
             f"signer={status(older)['node']['statement_signers']['0']}\nsigner_generation=0\n"
             f"derive_generation=0\nderive_kdf=nova-v2\nnodes=vsock:8001\nhosts={ROLE}\n")
         check = f'novakmsctl app check --app {file} --rpc-url "$RPC_URL"'
-        assert "The others need release 0.5.0" in shell(world.net, check).stderr
-        alone = shell(world.net, f"{check} --server {older.entry['url']}", code=1)
-        assert "no node can verify the application's attestation" in alone.stdout
+        assert "needs release 0.5.0" in shell(world.net, check).stderr
+        alone = shell(world.net, f"{check} --server {older.entry['url']}", code=5)
+        assert "needs release 0.5.0" in alone.stderr
         key = world.net.dir / "app-owner.key"
         key.touch(0o600)
         key.write_text(world.key.key.hex())

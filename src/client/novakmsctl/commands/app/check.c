@@ -425,16 +425,6 @@ static enum ctl_exit compare_cluster(struct ctl_options *o, struct check *c) {
             add_problem(c, NULL, "%s has a version of a retired generation.", file->keys[i].name);
         }
     }
-    const bool attests = file->format == APP_FILE_FORMAT_ATTESTED && c->signers.is_on_chain;
-    if (attests && c->signers.attesting_count == 0) {
-        add_problem(c, NULL,
-                    "no node can verify the application's attestation. Ask the operator to upgrade "
-                    "the cluster to release 0.5.0 or later.");
-    } else if (attests && c->signers.attesting_count < c->signers.node_count) {
-        ctl_warn("warning: the application can use only %zu of the %zu nodes. The others need "
-                 "release 0.5.0 or later.",
-                 c->signers.attesting_count, c->signers.node_count);
-    }
     return c->signers.old_count < c->signers.node_count ? check_losses(o, c) : CTL_DONE;
 }
 

@@ -120,7 +120,6 @@ static enum ctl_exit compare_nodes(struct ctl_nodes *nodes, const struct ctl_nod
         }
         CTL_TRY(compare_node(node, lead, out));
         out->node_count++;
-        out->attesting_count += ctl_build_is_for_app_registry(ctl_node_status(node)) ? 1 : 0;
         warn_if_selective(node);
         if (is_too_old(nodes, node)) {
             out->old_count++;

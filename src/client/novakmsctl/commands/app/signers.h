@@ -10,9 +10,8 @@
 struct ctl_signers {
     struct wallet at[GENERATION_MAX + 1]; /* By generation. Zero: not known, or not in use. */
     uint32_t newest;
-    size_t node_count;      /* The nodes that report them. */
-    size_t old_count;       /* Those of them that cannot prove a signer to an application. */
-    size_t attesting_count; /* Those of them that verify applications' attestation. */
+    size_t node_count; /* The nodes that report them. */
+    size_t old_count;  /* Those of them that cannot prove a signer to an application. */
     /* The chain has a descendant of the master secret that the nodes' generation does not descend from. Whoever knows
      * a retired generation can make a genuine node use one of their own, so the nodes cannot say which is real. */
     bool is_forked;
