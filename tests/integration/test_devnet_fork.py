@@ -8,14 +8,14 @@ from typing import Any
 
 from harness import CHAIN_ID, held_address
 from relay import relay
-from scenario import await_state, await_status, devnet, members, plain_devnet, status
+from scenario import Done, await_state, await_status, devnet, members, plain_devnet, status
 from devnet_custody import GIVERS
+from devnet_env import enter_developer
 from devnet_example import create_app, declare_keys
 from devnet_people import BACKUP_KEY, GIVE, OWNER, People
 from devnet_safe import signing_program
 
 FORKED = "cluster has forked"
-RESTORE = "restore c.unproven --app-id 2"
 # Only these waits are shortened: with their defaults, the test would mostly sleep.
 SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
             "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
@@ -54,16 +54,22 @@ def assert_backup_keeps_other_branch(people: People, urls: list[str], hashes: li
     assert (home / "cron.backup.kept-1").read_bytes() == other
 
 
+def restore(people: People, options: str) -> Done:
+    """The application's owner restores from the operator's file."""
+    return people.type("developer", enter_developer(people.net),
+                       "novakmsctl restore ../operator/c.unproven --app novakms.app" + options)
+
+
 def assert_restore_needs_a_branch(people: People, urls: list[str]) -> None:
     assert FORKED in people.ctl("backup either.backup" + BACKUP_KEY + " 2>&1")
     take = f"backup c --unproven --server {urls[2]}" + BACKUP_KEY
     assert "you have no anchor" in people.ctl(take + " 2>&1")
     assert "you have no anchor" not in people.ctl(f"{take} --measurement {people.measurement()} 2>&1")
     for servers in "", f" --server {urls[2]},{urls[0]}":
-        done = people.attempt(RESTORE + " --yes" + OWNER + servers)
+        done = restore(people, " --yes" + OWNER + servers)
         assert done.returncode == 1 and FORKED in done.stderr and "--signer" in done.stderr, done
-    people.ctl(RESTORE + " --request c.request")  # It restores nothing.
-    assert (people.home("operator") / "c.request").exists()
+    assert restore(people, " --request c.request").returncode == 0  # It restores nothing.
+    assert (people.home("developer") / "c.request").exists()
 
 
 def as_owner(people: People, command: str, servers: str, expected_status: int = 0) -> str:
@@ -188,9 +194,9 @@ def test_a_fork_is_reported_and_resolved_by_the_runbook(tmp_path: pathlib.Path) 
         net.kill(old)
         # A node that is down may be on the real line, so a restore must name that.
         people.nodes = [node for node in people.nodes if node["name"] != old["name"]]
-        done = people.attempt(RESTORE + OWNER)
+        done = restore(people, OWNER)
         assert "a fork cannot be ruled out" in done.stderr and "nothing was sent" in done.stderr, done
-        done = people.attempt(RESTORE + OWNER + " --signer 2=" + signers["2"])
+        done = restore(people, OWNER + " --signer 2=" + signers["2"])
         assert "fork" not in done.stderr and "--yes" in done.stderr, done
         disable = "novakmsctl key disable k --version 1 --app-id 2" + OWNER + " 2>&1"
         assert "a fork cannot be ruled out" in people.develop(disable)
