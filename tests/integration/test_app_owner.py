@@ -663,7 +663,8 @@ def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path)
     alice.send(alice.app("transfer", mallory.address))
     assert f"offered to {mallory.address}" in problems("--owner", alice.address)
     mallory.send(alice.app("transfer", mallory.address, "--trust-owner", alice.address))
-    for refused in [], ["--identity", "owner.key"], ["--measurement", measurement_of(b"no node")]:
+    assert f"belongs to {mallory.address}" in problems()
+    for refused in ["--identity", "owner.key"], ["--measurement", measurement_of(b"no node")]:
         assert f"belongs to {mallory.address}" in problems(*refused)
 
     file = alice.home / "novakms.app"
