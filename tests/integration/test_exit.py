@@ -86,7 +86,7 @@ def test_release_0_4_with_a_detached_generation(tmp_path: Path) -> None:
     assert "generation 1 is missing" in kit.refuses(NOT_FOUND, "derive d --kdf nova-v1 --generation 1")
 
 
-@pytest.mark.parametrize("release", ["c50593f9"])
+@pytest.mark.parametrize("release", ["7e97fcb5", "c50593f9"])
 def test_shares_with_a_backup_of_releases_0_3_and_0_4(tmp_path: Path, release: str) -> None:
     files = VECTORS / release / "exit"
     printed = dict(line.split() for line in (files / "output.txt").read_text().splitlines())
