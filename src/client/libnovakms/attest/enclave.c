@@ -83,22 +83,21 @@ RC enclave_inspect(const struct app_file *file, struct status *why) {
 
 /* ---- Refusals ---- */
 
-/* An application gets only 256 bytes of a message, and the options that name the app take up to 95. */
+/* An application gets only 256 bytes of a message, and the options that name the app take up to 115. */
 static void explain_missing_grant(const struct enclave_refusal *r, struct status *why) {
     char app[APP_FILE_OPTIONS_BYTES];
     if (r->facts->has_other_role) {
-        status_set(
-            why, STATUS_PERMISSION_DENIED,
-            "the parent instance has another IAM role than the file's hosts. Attach a listed one "
-            "and restart, or the owner runs: novakmsctl app allow pcrs.json %s --role ARN",
-            app_file_options(r->file, app));
+        status_set(why, STATUS_PERMISSION_DENIED,
+                   "the parent has another IAM role than the file's. Attach that "
+                   "and restart, or the owner runs: novakmsctl app allow pcrs.json %s --role ARN",
+                   app_file_options(r->file, app));
         return;
     }
     status_set(why, STATUS_PERMISSION_DENIED,
-               "app %" PRIu64 " has no grant for this image (PCR0 %s...%s) %s. The owner runs, on "
-               "their own build: novakmsctl app allow pcrs.json %s",
-               r->file->app_id, r->facts->pcr0, r->facts->has_upper_pcrs ? ", PCR16+" : "",
-               r->file->hosts.is_any ? "on any host" : "with this IAM role",
+               "the app has no grant for this image (PCR0 %s...%s) %s. Allow your own build: "
+               "novakmsctl app allow pcrs.json %s",
+               r->facts->pcr0, r->facts->has_upper_pcrs ? ", PCR16+" : "",
+               r->file->hosts.is_any ? "on any host" : "with this role",
                app_file_options(r->file, app));
 }
 
@@ -127,14 +126,14 @@ static bool explain_grant(const struct enclave_refusal *r, struct status *why) {
         explain_missing_grant(r, why);
     } else if (r->reason == REASON_GRANT_PENDING) {
         status_set(why, STATUS_PERMISSION_DENIED,
-                   "the grant for this image is pending until %s, when the delay of app %" PRIu64
-                   " ends. Check it with: novakmsctl app grants %s",
-                   read_date(r->text, until), app_id, app_file_options(r->file, app));
+                   "the grant for this image is pending until %s, when the app's delay ends. Check "
+                   "it with: novakmsctl app grants %s",
+                   read_date(r->text, until), app_file_options(r->file, app));
     } else if (r->reason == REASON_GRANT_REMOVED) {
         status_set(why, STATUS_PERMISSION_DENIED,
-                   "the owner of app %" PRIu64 " has removed the grant for this image (PCR0 %s...)."
+                   "the owner has removed the grant for this image (PCR0 %s...)."
                    " Start an allowed image; see: novakmsctl app grants %s",
-                   app_id, r->facts->pcr0, app_file_options(r->file, app));
+                   r->facts->pcr0, app_file_options(r->file, app));
     } else if (r->reason == REASON_APP_NOT_SERVED) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "the cluster does not serve app %" PRIu64 ": it is new, or suspended. The "

@@ -4,7 +4,7 @@
 #include "libnovakms/novakms.h"
 #include "test.h"
 
-static const struct app_file file = { .app_id = UINT64_MAX };
+static const struct app_file file = { .app_id = UINT64_MAX, .chain_id = UINT64_MAX };
 
 static void assert_usable(const struct status *why) {
     assert_true(strlen(why->text) < NOVAKMS_TEXT_BYTES);
