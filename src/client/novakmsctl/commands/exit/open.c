@@ -219,7 +219,8 @@ static enum ctl_exit reserve(struct writer *w, size_t len) {
         memcpy(grown, w->ptr, w->len);
     }
     ctl_free(w->ptr);
-    *w = (struct writer){ grown, w->len, bytes };
+    w->ptr = grown;
+    w->bytes = bytes;
     return CTL_DONE;
 }
 

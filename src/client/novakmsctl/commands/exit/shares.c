@@ -270,14 +270,14 @@ static enum ctl_exit combine_generation(struct meeting *m, uint32_t number,
 }
 
 enum ctl_exit exit_generations_init(struct exit_generations *out, const struct ctl_options *o) {
-    AUTO(meeting_close) struct meeting *m = calloc(1, sizeof(*m));
-    if (m == NULL) {
-        return EXIT_FAIL(OTHER, "out of memory.");
-    }
     if (!ctl_lock(&out->memory, EXIT_GENERATION_COUNT_MAX * sizeof(*out->at))) {
         return CTL_OTHER;
     }
     out->at = (struct exit_generation *)(void *)out->memory.ptr;
+    AUTO(meeting_close) struct meeting *m = calloc(1, sizeof(*m));
+    if (m == NULL) {
+        return EXIT_FAIL(OTHER, "out of memory.");
+    }
     for (size_t i = 0; i + 1 < o->operand_count; i += 2) {
         CTL_TRY(add_custodian(m, o, i));
     }
