@@ -194,8 +194,10 @@ def grant_slot(app_id: int) -> int:
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    rule = ["--no-strict"] if OLDER_NODE else []  # Release 0.4.0 cannot read "strict on".
     with plain_devnet(tmp_path_factory.mktemp("grants"), "--nodes", "2", "--set", "NODE_HTTP_API=true",
-                      "--set", "NODE_REQUIRE_TEE_KEY=false", "--set", "AUDIT_PERIOD_SECONDS=1") as net:
+                      "--set", "NODE_REQUIRE_TEE_KEY=false", "--set", "AUDIT_PERIOD_SECONDS=1",
+                      *rule) as net:
         yield World(net)
 
 
