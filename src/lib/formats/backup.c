@@ -88,10 +88,12 @@ RC backup_header_read(struct span file, struct backup_header *out, struct status
 
 RC backup_key_derive(struct span secret, struct span id, struct xaes_key *out) {
     uint8_t key[XAES_KEY_BYTES];
-    TRY(hkdf(&(struct hkdf){ SPAN_LIT(KEY_SALT), secret, id }, key, sizeof(key)));
-    xaes_key_init(out, key);
+    const struct rc rc = hkdf(&(struct hkdf){ SPAN_LIT(KEY_SALT), secret, id }, key, sizeof(key));
+    if (rc.err == E_OK) {
+        xaes_key_init(out, key);
+    }
     secret_wipe(key, sizeof(key));
-    return OK;
+    return rc;
 }
 
 /* ---- Chunks ---- */
