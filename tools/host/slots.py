@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, Optional
 ROOT = pathlib.Path(os.environ.get("NOVA_HOST_ROOT", "/"))  # Tests set it.
 STATE = ROOT / "var/lib/nova-kms"
 STOP_WAIT_S = 120
+CLIENT_PORT = 8442  # Reaches whichever slot serves.
 Json = dict[str, Any]
 
 
