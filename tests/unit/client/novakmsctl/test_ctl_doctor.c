@@ -73,6 +73,8 @@ static void get_ahead(struct ctl_instance *n, struct ctl_set lacking) {
 }
 CHANGE(branch_of_1, get_ahead(n, n->version_id == 1 ? ctl_of_version(&survey, 2, 0) : n->lacking))
 CHANGE(branch_of_2, get_ahead(n, n->version_id == 2 ? ctl_of_version(&survey, 1, 0) : n->lacking))
+CHANGE(lead_of_1, branch_of_1(n); n->traits |= IS_STRICT)
+CHANGE(lead_of_2, branch_of_2(n); n->traits |= IS_STRICT)
 CHANGE(branch_of_last, survey.at[3].lines[0] = CTL_LINES_FORKED; survey.at[3].lacking.has[0] = true)
 CHANGE(root_of_1, n->secret_hash[0] = n->version_id == 1 ? 'x' : '\0')
 CHANGE(no_contract, survey.has_contract = false)
@@ -285,6 +287,9 @@ static struct row {
     { RECOVER, "EE", "1W 2X", NULL, "two-clusters backup --give-up" },
     { RECOVER, "EE", "1W 2X", branch_of_1, "two-clusters backup backup" },
     { RECOVER, "EE", "1W 2X", branch_of_2, "two-clusters backup backup" },
+    { RECOVER, "EE", "1W 2X", lead_of_1, "two-clusters backup" },
+    { RECOVER, "EE", "1W 2X", lead_of_2, "two-clusters backup --give-up" },
+    { RECOVER, "RE", "1S 2W 2W 2W", lead_of_1, "instance-excluded backup" },
     { RECOVER, "EE", "1Wm 2X", branch_of_1, "partition backup backup" },
     { RECOVER, "E", "1Xm 1Wm 1Wm 1Wm", branch_of_last, "partition backup backup backup backup" },
     { RECOVER, "RE", "1S 2W 2W 2W", NULL, "instance-excluded backup --give-up" },

@@ -33,27 +33,6 @@ static bool stop_gone(struct ctl_item *item, const struct ctl_survey *s) {
     return true;
 }
 
-/* Neither a majority nor a higher number shows which branch is real. Returns false if the generations agree. */
-static bool warn_of_branches(struct ctl_item *item, const struct ctl_survey *s,
-                             const struct ctl_set *set) {
-    if (!ctl_may_have_forked(s, set)) {
-        return false;
-    }
-    ctl_item_advise(item, "The nodes hold different generations of the master secret, and those of "
-                          "either side may be an attacker's. Before you stop any node, find the "
-                          "real side with docs/operators/runbooks/generations.md.");
-    return true;
-}
-
-void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
-                        const struct ctl_set *set) {
-    const struct ctl_set holders = ctl_set_without(*set, ctl_select(s, 0, HAS_SECRET));
-    ctl_item_save(item, s, &holders);
-    if (!warn_of_branches(item, s, set)) {
-        ctl_item_again(item, s, "give-up", set);
-    }
-}
-
 static bool is_halt_reported(const struct ctl_survey *s) {
     return ctl_failing(s, TOPIC_CHAIN_HALTED).count > 0 && !s->ignores[TOPIC_CHAIN_STALE];
 }
@@ -246,14 +225,14 @@ bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(item,
                         "Leave them running. Their data must be saved in this directory, and their "
                         "secret must be on another node or with a threshold of custodians.");
-        (void)warn_of_branches(item, s, &given_up);
+        (void)ctl_advise_branches(item, s, &given_up);
         ctl_item_save(item, s, &unsaved);
     } else if (given_up.count > 0 && ctl_stop_obstacle(s, &given_up) != NULL) {
         report_unsaved(s, r, &given_up);
     } else if (given_up.count > 0) {
         struct ctl_item *item =
             ctl_report_add(r, TOPIC_STOP, &given_up, "These instances are given up.");
-        (void)warn_of_branches(item, s, &given_up);
+        (void)ctl_advise_branches(item, s, &given_up);
         ctl_item_advise(
             item,
             "Ask the custodians to confirm that they have their shares. Then stop the instances on "
@@ -483,7 +462,7 @@ static bool check_sides(const struct ctl_survey *s, struct ctl_report *r) {
         "%sThese nodes serve, but exchange no data with instance %" PRIu64 " and its peers.%s",
         ctl_may_have_forked(s, &others) ? "The cluster may have forked. " : "", s->at[kept_idx].id,
         is_split ? " Both sides have a majority." : "");
-    if (warn_of_branches(item, s, &others)) {
+    if (ctl_advise_branches(item, s, &others)) {
         item->page = ctl_topics[TOPIC_GENERATION_MISSING].page;
         ctl_item_advise(item, "Restart no node, and save the data of all. Different generations "
                               "keep the sides apart even on a working network.");

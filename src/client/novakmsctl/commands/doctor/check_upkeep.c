@@ -53,7 +53,8 @@ static const struct {
                                NULL },
     [TOPIC_OFF_CHAIN] = { "The entry of a generation in use is no longer on chain.",
                           "Keep the nodes running. If its hash is in your record of rotations, the "
-                          "owner appends it again at once.",
+                          "owner appends it again at once. If another entry has its position, back "
+                          "up now: no new node can get that generation.",
                           "rotate --status" },
     [TOPIC_DETACHED] = { "A generation in use is not on chain, or is detached.",
                          "A detached generation stays so, and the nodes cannot tell who "

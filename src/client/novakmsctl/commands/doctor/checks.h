@@ -44,9 +44,12 @@ bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r);
 bool ctl_check_unreachable(const struct ctl_survey *s, struct ctl_report *r);
 /* Finds missing and idle nodes of a cluster in which some node serves. */
 void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r);
-/* Advises to save the data of running instances, and then to give them up. */
+/* Advises to save the data of running instances, and then to give them up unless that may lose a generation. */
 void ctl_advise_give_up(struct ctl_item *item, const struct ctl_survey *s,
                         const struct ctl_set *set);
+/* Adds a warning and returns true if the set may be on another branch than the other nodes. */
+bool ctl_advise_branches(struct ctl_item *item, const struct ctl_survey *s,
+                         const struct ctl_set *set);
 
 /* ---- Whether it is prepared for the next failure (check_upkeep.c) ---- */
 
