@@ -1,5 +1,5 @@
 # Without nova_flags: a sanitizer is not up yet when it asks for the time first.
-foreach(name wallclock mutenames dumpable)
+foreach(name wallclock mutenames dumpable smallwrites)
   add_library(${name} MODULE ${name}.c)
   set_target_properties(${name} PROPERTIES PREFIX "" LINK_LIBRARIES nova_warnings POSITION_INDEPENDENT_CODE ON)
 endforeach()
@@ -38,4 +38,4 @@ target_link_libraries(connect_attested PRIVATE libnovakms nova_warnings)
 # What `tools/test FILE` builds: every program and library that an integration test may use.
 add_custom_target(integration)
 add_dependencies(integration nova-kms nova-runtime novakmsctl novakms-agent novakms-bench odyn-sim sdk
-  connect_attested nova-self-test wallclock mutenames dumpable nova-kms-no-legacy nova-kms-no-takeover nova-kms-protected nova-kms-unprotected)
+  connect_attested nova-self-test wallclock mutenames dumpable smallwrites nova-kms-no-legacy nova-kms-no-takeover nova-kms-protected nova-kms-unprotected)

@@ -582,6 +582,15 @@ def test_large_requests_and_responses_cross_in_a_proxy(allowed: Enclave) -> None
         call.result()
 
 
+def test_no_vsock_write_exceeds_16_kib(allowed: Enclave) -> None:
+    allowed.proxy(8001, 1)
+    with Agent(*allowed.options(ports=(8001,)), **harness.preload("smallwrites.so")) as agent:
+        await_signature(agent)
+        value = os.urandom(600000)
+        agent.call("Put", key=b"large", value=value)
+        assert agent.call("Get", key=b"large").value == value
+
+
 def test_cancelled_calls_do_not_block_a_large_write(allowed: Enclave) -> None:
     """Their requests and responses are still under way, although no call awaits them."""
     allowed.proxy(8001, 1)

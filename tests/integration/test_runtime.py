@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
-from harness import DEADLINE_S, eventually, program, sanitized, spki_der, with_descriptors
+from harness import DEADLINE_S, eventually, preload, program, sanitized, spki_der, with_descriptors
 from plain_runtime import PCRS, Runtime, accept, connect, listen, read_all
 from test_odyn_sim import recover
 from wallets import keccak256
@@ -418,6 +418,23 @@ def test_the_log_never_blocks_the_node_and_counts_what_it_drops(runtime, keep, h
             numbers.append(int(re.fullmatch(r"line (\d+)\n", line)[1]))
     assert lost > 0 and numbers[0] == 1 and numbers == sorted(set(numbers))
     assert len(numbers) + lost <= count + 1  # The runtime's own line may be among the dropped ones.
+
+
+def test_no_vsock_write_exceeds_16_kib(runtime, keep):
+    node = keep(listen(runtime.rpc_port))
+    printed = runtime.dir / "printed"
+    runtime.start(["sh", "-c", f"seq 30000; : >{printed}; exec cat"], env=preload("smallwrites.so"),
+                  collect_log=False)
+    eventually("the log has a backlog", printed.exists)
+    runtime.collect_log()
+    runtime.await_log(r"30000\n")
+    client = keep(connect(runtime.rpc))
+    client.sendall(b"?")
+    response = os.urandom(100000)
+    with accept(node) as server:
+        assert server.recv(1) == b"?"
+        server.sendall(response)
+    assert read_all(client) == response
 
 
 def test_the_log_reconnects(runtime, keep):

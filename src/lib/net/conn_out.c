@@ -10,6 +10,9 @@
 #include "base/secret.h"
 #include "net/conn_internal.h"
 
+/* VSOCK_WRITE_BYTES_MAX of nitro/vsock.h, which the node does not link. */
+#define LOCAL_WRITE_BYTES_MAX ((size_t)16384)
+
 static void drop_plain_out(struct net_io *io) {
     secret_wipe(io->plain_out.ptr, io->plain_out.len);
     if (io->plain_out.ptr != io->plain_out_base) {
@@ -25,20 +28,32 @@ static void count_written(struct net_io *io, size_t n) {
                           memory_order_relaxed);
 }
 
-/* Returns the number of bytes sent. An error closes the connection. */
+static bool is_tcp(int fd) {
+    int domain = AF_UNSPEC;
+    socklen_t len = sizeof(domain);
+    return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 &&
+           (domain == AF_INET || domain == AF_INET6);
+}
+
+/* Returns the number of bytes sent. An error closes the connection. Only TCP gets large writes, so a Unix socket that
+ * stands in for vsock takes the same path. */
 static size_t send_some(struct net_conn *conn, struct span bytes) {
-    ssize_t n = 0;
-    do {
-        n = send(conn->fd, bytes.ptr, bytes.len, MSG_NOSIGNAL);
-    } while (n < 0 && errno == EINTR);
-    if (n < 0) {
-        if (errno != EAGAIN) {
+    const size_t len_max =
+        bytes.len > LOCAL_WRITE_BYTES_MAX && is_tcp(conn->fd) ? bytes.len : LOCAL_WRITE_BYTES_MAX;
+    size_t sent = 0;
+    bool is_full = false;
+    while (sent < bytes.len && !is_full) {
+        const size_t len = bytes.len - sent < len_max ? bytes.len - sent : len_max;
+        const ssize_t n = send(conn->fd, bytes.ptr + sent, len, MSG_NOSIGNAL);
+        if (n < 0 && errno != EAGAIN && errno != EINTR) {
             net_conn_close(conn, ERR(CLOSED), "the connection was reset while sending");
+            break;
         }
-        return 0;
+        is_full = n < 0 ? errno == EAGAIN : (size_t)n < len;
+        sent += n > 0 ? (size_t)n : 0;
     }
-    count_written(conn->io, (size_t)n);
-    return (size_t)n;
+    count_written(conn->io, sent);
+    return sent;
 }
 
 void net_conn_send(struct net_conn *conn, struct span bytes) {

@@ -115,8 +115,10 @@ static void connect_if_due(void) {
 }
 
 static void send_queue(void) {
+    const size_t len = self.queue_len - self.sent_len;
     const ssize_t sent =
-        send(self.fd, self.queue + self.sent_len, self.queue_len - self.sent_len, MSG_NOSIGNAL);
+        send(self.fd, self.queue + self.sent_len,
+             len < VSOCK_WRITE_BYTES_MAX ? len : VSOCK_WRITE_BYTES_MAX, MSG_NOSIGNAL);
     if (sent < 0) {
         if (errno != EAGAIN && errno != EINTR) {
             disconnect();

@@ -5,6 +5,10 @@
 
 #include "base/status.h"
 
+/* The most that one write may offer. Recent Linux spreads a packet above about 32,000 bytes over several descriptors,
+ * which Nitro is reported to reassemble wrongly. net/conn_out.c has the same limit. */
+#define VSOCK_WRITE_BYTES_MAX 16384
+
 /* Listens on a vsock port of this enclave. */
 RC vsock_listen(uint32_t port, int *fd, struct status *why);
 /* Starts to connect to a port of the parent (CID 3). The attempt has finished when *fd is writable, and

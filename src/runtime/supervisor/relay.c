@@ -128,7 +128,7 @@ static void close_pair(struct pair *pair) {
 /* Takes ownership of fd. */
 static bool open_side(struct side *side, int fd, bool is_tcp) {
     const int on = 1;
-    const int unsent_max = RELAY_CHUNK_BYTES;
+    const int unsent_max = 2 * RELAY_CHUNK_BYTES;
     if (uv_poll_init(&side->pair->relay->thread.loop, &side->poll, fd) != 0) {
         (void)close(fd);
         return false;

@@ -10,8 +10,10 @@
 #pragma once
 
 #include "base/status.h"
+#include "nitro/vsock.h"
 
-#define RELAY_CHUNK_BYTES 32768 /* The most that is buffered for one direction of a connection. */
+/* The most that is buffered for one direction of a connection. */
+#define RELAY_CHUNK_BYTES VSOCK_WRITE_BYTES_MAX
 
 struct relay; /* Opaque. Lives until the process exits. */
 
