@@ -537,7 +537,7 @@ def test_each_fault_of_a_proxy_is_named(allowed: Enclave) -> None:
         full = allowed.proxy(8003, 3)
         taken = allowed.occupy(full, 4)
         agent = allowed.start()
-        assert "vsock-proxy 8001 NODE 8443" in noted(agent, 8001, "no proxy listens")
+        assert "tools/host/application start" in noted(agent, 8001, "no proxy listens")
         assert "novakmsctl nodes" in noted(agent, 8002, "its node is down or unreachable")
         assert "--num_workers" in noted(agent, 8003, "stays silent: it is full")
         taken[0].close()
@@ -700,6 +700,24 @@ def test_the_host_gets_only_the_agents_log(allowed: Enclave) -> None:
     assert done.stdout == "private\n" and "private\n" in done.stderr
     await_state("the host has the last line", lambda: received.endswith(b"agent.exit status=7\n"))
     assert b"agent.ready" in received and b"private" not in received
+
+
+def test_the_owner_can_give_the_host_the_programs_output(allowed: Enclave) -> None:
+    """Outside debug mode, --debug-without-keys does not start the program early."""
+    allowed.proxies()
+    received = allowed.collect_log()
+    run(program("novakms-agent"), *allowed.options(), "--log-vsock", LOG_PORT, "--log-output",
+        "--debug-without-keys", "--", "sh", "-c", "echo out; echo err >&2; exit 3", code=3)
+    await_state("the host has the last line", lambda: received.endswith(b"agent.exit status=3\n"))
+    assert received.index(b"agent.ready") < received.index(b"\nout\n") < received.index(b"\nerr\n")
+
+
+def test_debug_mode_gets_no_key_from_a_node(allowed: Enclave) -> None:
+    allowed.proxies()
+    allowed.nsm.pcrs[:3] = [bytes(48)] * 3
+    agent = allowed.start("--debug-without-keys", "--", "cat")
+    assert "debug mode" in agent.logged(r"agent\.unready (.*)")
+    assert "debug mode" in failure(agent, "KeyService/Sign", name="wallet", input=DIGEST)[1]
 
 
 def test_the_host_learns_of_a_missing_program(allowed: Enclave) -> None:

@@ -1,8 +1,8 @@
 nova_module(agent
   SOURCES app.c app_wallet.c application.c aws.c creation.c http_port.c key_list.c key_state.c
-    listeners.c listing.c log_port.c losses.c no_development.c options.c parent.c
+    listeners.c listing.c log_port.c losses.c network.c no_development.c options.c parent.c
     platform.c platform_http.c relay.c secrets.c serve.c sign_request.c upstream.c
-  MODULES aws_kms options libnovakms platform http rpc net identity nitro wire crypto base
+  MODULES aws_kms options libnovakms platform http rpc relay net identity nitro wire crypto base
   LIBRARIES gen_protobuf_c Uv::Uv)
 
 nova_program(novakms-agent SOURCES main.c OLD_FOLDER src/agent)

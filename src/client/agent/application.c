@@ -18,7 +18,7 @@
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND 127
-#define EXPORT_COUNT_MAX 4
+#define EXPORT_COUNT_MAX 6
 #define IGNORE_VARIABLE "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
 #define AWS_CONFIG_BYTES_MAX ((size_t)64 * 1024)
 
@@ -36,17 +36,18 @@ static RC add_export(struct exports *exports, const char *name, const char *valu
     return OK;
 }
 
-/* Adds 127.0.0.1 to the variable `name`, which defaults to the variable `other`. */
-static RC exempt_loopback(struct exports *exports, const char *name, const char *other) {
+/* Adds the hosts in `suffix`, which begins with a comma, to the variable `name`. That defaults to the variable `other`. */
+static RC exempt_loopback(struct exports *exports, const char *name, const char *other,
+                          const char *suffix) {
     const char *hosts = text_variable(text_variable(name) != NULL ? name : other);
-    hosts = hosts == NULL ? "127.0.0.1" : hosts;
+    const char *const own = suffix + 1;
+    hosts = hosts == NULL ? own : hosts;
     /* Only commas separate entries for every SDK. */
-    const char *const own = "127.0.0.1";
     bool is_exempt = strcmp(hosts, "*") == 0;
     for (const char *at = strstr(hosts, own); at != NULL && !is_exempt; at = strstr(at + 1, own)) {
-        is_exempt = (at == hosts || at[-1] == ',') && strcspn(at, ",") == strlen(own);
+        is_exempt = (at == hosts || at[-1] == ',') && strcspn(at + strlen(own), ",") == 0;
     }
-    return add_export(exports, name, hosts, is_exempt ? "" : ",127.0.0.1");
+    return add_export(exports, name, hosts, is_exempt ? "" : suffix);
 }
 
 /* Returns true if a profile in AWS's configuration file has the setting of IGNORE_VARIABLE. */
@@ -86,17 +87,26 @@ static void warn_if_endpoint_is_ignored(const struct agent_options *o) {
     }
 }
 
-static RC make_exports(const struct agent_listeners *listeners, struct exports *out) {
+static RC export_url(struct exports *exports, const char *name, uint16_t port) {
+    char text[sizeof("65535")];
+    (void)snprintf(text, sizeof(text), "%u", (unsigned)port);
+    return port == 0 ? OK : add_export(exports, name, "http://127.0.0.1:", text);
+}
+
+static RC make_exports(const struct agent_options *o, const struct agent_listeners *listeners,
+                       struct exports *out) {
     TRY(add_export(out, AGENT_SOCKET_VARIABLE, listeners->path, ""));
-    if (listeners->ports[AGENT_LISTENER_AWS] == 0) {
+    if (listeners->ports[AGENT_LISTENER_AWS] == 0 && o->egress_port == 0) {
         return OK;
     }
-    char port[sizeof("65535")];
-    (void)snprintf(port, sizeof(port), "%u", (unsigned)listeners->ports[AGENT_LISTENER_AWS]);
-    TRY(add_export(out, AGENT_AWS_VARIABLE, "http://127.0.0.1:", port));
-    /* An SDK that obeys http_proxy even for loopback would send plaintexts to the proxy. */
-    TRY(exempt_loopback(out, "no_proxy", "NO_PROXY"));
-    return exempt_loopback(out, "NO_PROXY", "no_proxy");
+    TRY(export_url(out, AGENT_AWS_VARIABLE, listeners->ports[AGENT_LISTENER_AWS]));
+    /* Not http_proxy: the host could redirect a plain request to one of the agent's ports. */
+    TRY(export_url(out, "https_proxy", o->egress_port));
+    TRY(export_url(out, "HTTPS_PROXY", o->egress_port));
+    /* A client that obeys a proxy even for loopback would send it plaintexts. gRPC uses https_proxy without TLS too. */
+    const char *loopback = o->egress_port != 0 ? ",127.0.0.1,localhost,::1" : ",127.0.0.1";
+    TRY(exempt_loopback(out, "no_proxy", "NO_PROXY", loopback));
+    return exempt_loopback(out, "NO_PROXY", "no_proxy", loopback);
 }
 
 static bool is_exported(const struct exports *exports, const char *entry) {
@@ -156,14 +166,18 @@ _Noreturn void agent_application_exec(const struct agent_options *o,
                                       const struct agent_listeners *listeners,
                                       struct agent_secrets *secrets) {
     struct exports exports = { 0 };
+    if (o->directory != NULL && chdir(o->directory) != 0) {
+        (void)fprintf(stderr, "novakms-agent: --chdir %s: %s.\n", o->directory, strerror(errno));
+        _exit(EXIT_CANNOT_RUN);
+    }
     if (listeners->ports[AGENT_LISTENER_AWS] != 0) {
         warn_if_endpoint_is_ignored(o);
     }
     const size_t secrets_len = secrets == NULL ? 0 : secrets->len;
     char *copy = take_secrets(secrets, secrets_len);
-    const bool is_prepared = copy != NULL && make_exports(listeners, &exports).err == E_OK;
+    const bool is_prepared = copy != NULL && make_exports(o, listeners, &exports).err == E_OK;
     char **entries = is_prepared ? make_environment(o, &exports, copy, secrets_len) : NULL;
-    const int log_fd = entries != NULL ? agent_log_port_leave() : STDERR_FILENO;
+    const int log_fd = entries != NULL ? agent_log_port_leave(o->logs_output) : STDERR_FILENO;
     if (entries != NULL) {
         (void)execvpe(o->command[0], o->command, entries);
     }

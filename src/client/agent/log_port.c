@@ -48,13 +48,17 @@ RC agent_log_port_start(uint16_t port, struct status *why) {
     return rc;
 }
 
-int agent_log_port_leave(void) {
+int agent_log_port_leave(bool logs_output) {
     if (relay <= 0) {
+        return STDERR_FILENO;
+    }
+    if (logs_output) {
+        (void)dup2(STDERR_FILENO, STDOUT_FILENO);
         return STDERR_FILENO;
     }
     const int log_fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (dup2(first_stderr, STDERR_FILENO) < 0) {
-        (void)close(STDERR_FILENO); /* The application's output must never reach the host. */
+        (void)close(STDERR_FILENO); /* The application's output must not reach the host. */
     }
     return log_fd;
 }

@@ -32,10 +32,23 @@ static bool parse_port(const char *text, void *field) {
     return ok;
 }
 
-static bool parse_log_port(const char *text, void *field) {
+static bool parse_vsock_port(const char *text, void *field) {
     struct agent_port port;
     const bool ok = parse_port(text, &port) && port.number != 0;
     *(uint16_t *)field = ok ? port.number : 0;
+    return ok;
+}
+
+static bool parse_exposed(const char *text, void *field) {
+    struct agent_exposed *exposed = field;
+    uint16_t port = 0;
+    bool ok = exposed->count < AGENT_EXPOSED_COUNT_MAX && parse_vsock_port(text, &port);
+    for (size_t i = 0; i < exposed->count; i++) {
+        ok = ok && exposed->at[i] != port;
+    }
+    if (ok) {
+        exposed->at[exposed->count++] = port;
+    }
     return ok;
 }
 
@@ -121,9 +134,22 @@ static const struct cli_option options[] = {
       "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Any local user can get the keys." },
     { "aws-kms-port", "PORT", NULL, 0, parse_port, FIELD(aws_port), PORT_ALLOWED,
       "Serve the AWS KMS API on 127.0.0.1. Any local user can use the keys of --app or --key." },
-    /* It has no variable: the image decides what the host may read. */
-    { "log-vsock", "PORT", NULL, 0, parse_log_port, FIELD(log_port), "a port from 1 to 65535",
+    { "aws-kms-any-recipient", NULL, NULL, 0, parse_flag, FIELD(accepts_any_recipient), NULL,
+      "Accept Recipient on the AWS KMS port, without verifying its attestation document." },
+    /* These have no variables: the image decides what the host may read and reach. */
+    { "log-vsock", "PORT", NULL, 0, parse_vsock_port, FIELD(log_port), "a port from 1 to 65535",
       "Also send the agent's own log to this vsock port of the enclave's parent." },
+    { "log-output", NULL, NULL, 0, parse_flag, FIELD(logs_output), NULL,
+      "Send COMMAND's output there too. The host reads all that COMMAND prints." },
+    { "expose", "PORT", NULL, 0, parse_exposed, FIELD(exposed),
+      "a port from 1 to 65535, for up to 8 different ports",
+      "Relay this vsock port to COMMAND's port on 127.0.0.1. May be repeated." },
+    { "egress", "PORT", NULL, 0, parse_vsock_port, FIELD(egress_port), "a port from 1 to 65535",
+      "Give COMMAND an https_proxy that leads to this vsock port of the parent." },
+    { "chdir", "DIR", NULL, 0, cli_parse_text, FIELD(directory), "a directory",
+      "Start COMMAND in DIR. A plain enclave ignores the image's WORKDIR." },
+    { "debug-without-keys", NULL, NULL, 0, parse_flag, FIELD(allows_debug), NULL,
+      "In an enclave in debug mode, start COMMAND anyway. It gets no key or secret." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -180,7 +206,9 @@ static RC check_identity(const struct agent_options *o, struct status *why) {
 
 static RC check_aws_port(const struct agent_options *o, struct status *why) {
     if (!o->aws_port.is_wanted) {
-        return OK;
+        return o->accepts_any_recipient
+                   ? FAIL(why, INVALID, "--aws-kms-any-recipient needs --aws-kms-port.")
+                   : OK;
     }
     if (o->keys.count == 0 && o->app_path == NULL) {
         return FAIL(why, INVALID,
@@ -260,6 +288,50 @@ static RC read_app(struct agent_options *o, struct status *why) {
     return OK;
 }
 
+static RC check_command(const struct agent_options *o, struct status *why) {
+    if (o->command == NULL && o->secret_names != NULL) {
+        return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
+    }
+    if (o->command == NULL && (o->exposed.count > 0 || o->egress_port != 0 ||
+                               o->directory != NULL || o->logs_output || o->allows_debug)) {
+        return FAIL(why, INVALID,
+                    "--expose, --egress, --chdir, --log-output and --debug-without-keys need a "
+                    "COMMAND, after --.");
+    }
+    if (o->logs_output && o->log_port == 0) {
+        return FAIL(why, INVALID, "--log-output needs --log-vsock PORT.");
+    }
+    return OK;
+}
+
+/* Outside a plain enclave, COMMAND has a network already, and vsock may lead anywhere. */
+static RC settle_network(struct agent_options *o, struct status *why) {
+    if (!agent_attests(o) && (o->exposed.count > 0 || o->egress_port != 0)) {
+        (void)fprintf(stderr, "novakms-agent: warning: --expose and --egress are ignored outside a "
+                              "plain Nitro enclave.\n");
+        o->exposed.count = 0;
+        o->egress_port = 0;
+    }
+    if (o->egress_port == 0) {
+        return OK;
+    }
+    bool is_taken = o->egress_port == o->log_port;
+    for (size_t i = 0; i < o->app->nodes.count; i++) {
+        is_taken = is_taken || o->egress_port == o->app->nodes.ports[i];
+    }
+    if (is_taken) {
+        return FAIL(why, INVALID,
+                    "--egress must differ from the vsock ports of the nodes and of the log.");
+    }
+    if (agent_is_secret(o, "https_proxy") || agent_is_secret(o, "HTTPS_PROXY") ||
+        agent_is_secret(o, "no_proxy") || agent_is_secret(o, "NO_PROXY")) {
+        return FAIL(why, INVALID,
+                    "--egress sets https_proxy and no_proxy, in both cases; remove them from "
+                    "--secrets-env.");
+    }
+    return OK;
+}
+
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
                        struct status *why) {
     *out = (struct agent_options){ 0 };
@@ -273,13 +345,11 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
         }
     }
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (options[i].parse != agent_key_list_parse) {
+        if (options[i].parse != agent_key_list_parse && options[i].parse != parse_exposed) {
             cli_warn_if_repeated(&line, i, "novakms-agent");
         }
     }
-    if (out->secret_names != NULL && out->command == NULL) {
-        return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
-    }
+    TRY(check_command(out, why));
     TRY(check_aws_port(out, why));
     if (out->app_path != NULL) {
         TRY(read_app_environment(&line, why));
@@ -291,7 +361,8 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
     if (out->where.attestation_root != NULL && out->where.measurements == NULL) {
         return FAIL(why, INVALID, "--attestation-root needs --measurement.");
     }
-    return out->app_path != NULL ? read_app(out, why) : check_identity(out, why);
+    TRY(out->app_path != NULL ? read_app(out, why) : check_identity(out, why));
+    return settle_network(out, why);
 }
 
 bool agent_is_secret(const struct agent_options *o, const char *entry) {

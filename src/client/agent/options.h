@@ -17,6 +17,13 @@ struct agent_port {
     uint16_t number; /* 0: any free port. */
 };
 
+#define AGENT_EXPOSED_COUNT_MAX 8u
+
+struct agent_exposed {
+    uint16_t at[AGENT_EXPOSED_COUNT_MAX];
+    size_t count;
+};
+
 /* The strings are borrowed from argv and the environment. */
 struct agent_options {
     struct cli_where where; /* First. */
@@ -34,7 +41,13 @@ struct agent_options {
     struct agent_port grpc_port;
     struct agent_port platform_port;
     struct agent_port aws_port;
-    uint16_t log_port;    /* Of --log-vsock, or 0. Also set if a later argument is refused. */
+    bool accepts_any_recipient;
+    uint16_t log_port; /* Of --log-vsock, or 0. Also set if a later argument is refused. */
+    bool logs_output;
+    struct agent_exposed exposed; /* Empty unless the agent attests. */
+    uint16_t egress_port;         /* 0 without --egress, and unless the agent attests. */
+    const char *directory;        /* Of --chdir, or NULL. */
+    bool allows_debug;
     uint32_t renew_ms;    /* Only in a development build. 0: not given. */
     char *const *command; /* NULL-terminated; NULL without an application. */
     bool is_answered;     /* --help or --version was printed; exit now. */

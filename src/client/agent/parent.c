@@ -12,8 +12,10 @@
 #include <unistd.h>
 
 #include "agent/application.h"
+#include "agent/network.h"
 #include "agent/serve.h"
 #include "base/clock.h"
+#include "base/fds.h"
 #include "base/log.h"
 #include "libnovakms/attest/enclave.h"
 #include "nitro/timekeeper.h"
@@ -34,6 +36,7 @@
 struct parent {
     const struct agent_options *options;
     struct agent_listeners listeners;
+    struct agent_network network;
     struct agent_memory *memory;
     struct agent_secrets *secrets; /* NULL without --secrets-env. */
     sigset_t signals;              /* Blocked, and waited for. */
@@ -43,9 +46,12 @@ struct parent {
     pid_t agent;          /* 0: none runs. */
     uint64_t agent_at_ms; /* The actual or planned start time. */
     uint32_t pause_ms;
+    pid_t relay;          /* 0: none runs. */
+    uint64_t relay_at_ms; /* Its earliest next start. */
     pid_t application;
     uint64_t application_at_ms; /* Its latest start time, or NEVER. */
     bool is_held;               /* The application is waiting for keys or secrets. */
+    bool is_keyless;            /* In debug mode, where no node accepts the enclave. */
     bool has_listed;
     bool is_over;
     int exit_code;
@@ -95,6 +101,29 @@ static void start_agent(struct parent *p) {
     }
 }
 
+static size_t memory_bytes(const struct parent *p) {
+    return sizeof(*p->memory) + (p->options->lists_keys ? AGENT_LISTING_BYTES_MAX : 0);
+}
+
+/* The relay handles the host's bytes, so it keeps neither the agent's sockets nor the shared memory. */
+static void start_relay(struct parent *p) {
+    const pid_t child = fork_bound(SIGKILL);
+    if (child == 0) {
+        drop_stdout(p);
+        (void)close(p->listeners.lock_fd);
+        for (size_t i = 0; i < AGENT_LISTENER_COUNT; i++) {
+            fds_close(&p->listeners.fds[i]);
+        }
+        (void)munmap(p->memory, memory_bytes(p));
+        if (p->secrets != NULL) {
+            (void)munmap(p->secrets, sizeof(*p->secrets));
+        }
+        agent_network_run(&p->network);
+    }
+    p->relay = child > 0 ? child : 0;
+    p->relay_at_ms = clock_mono_ms() + WATCH_MS;
+}
+
 /* Returns what the application must not start without, or NULL if nothing is missing. */
 static const char *missing(const struct parent *p) {
     if (p->options->app_id != 0 && atomic_load(&p->memory->app_id) == 0) {
@@ -132,7 +161,7 @@ static RC print_listing(struct parent *p) {
 
 static void start_application(struct parent *p) {
     char *const *command = p->options->command;
-    const char *lacking = missing(p);
+    const char *lacking = p->is_keyless ? NULL : missing(p);
     if (lacking != NULL) {
         LOG(ERROR, "agent.wait", "no %s within --wait: %s is not %s", lacking,
             command != NULL ? command[0] : "the listing", command != NULL ? "started" : "printed");
@@ -151,7 +180,7 @@ static void start_application(struct parent *p) {
     if (child == 0) {
         (void)dup2(p->first_stdout, STDOUT_FILENO);
         (void)pthread_sigmask(SIG_SETMASK, &p->first_mask, NULL);
-        agent_application_exec(p->options, &p->listeners, p->secrets);
+        agent_application_exec(p->options, &p->listeners, p->is_keyless ? NULL : p->secrets);
     }
     if (child < 0) {
         p->application_at_ms = clock_mono_ms() + PAUSE_MS_MAX;
@@ -175,6 +204,9 @@ static void reap(struct parent *p) {
             log_line(code == 0 ? LOG_DEBUG : LOG_ERROR, "agent.end", "pid=%d status=%d", child,
                      code);
             plan_agent(p);
+        } else if (child == p->relay) {
+            log_line(code == 0 ? LOG_DEBUG : LOG_ERROR, "agent.relay", "status=%d", code);
+            p->relay = 0;
         }
     }
 }
@@ -277,8 +309,14 @@ static void supervise(struct parent *p) {
     p->is_held = agent_has_task(o) && (o->wait_ms > 0 || has_requirements(o));
     const bool has_time_limit = agent_has_task(o) && (o->wait_ms > 0 || !has_requirements(o));
     p->application_at_ms = has_time_limit ? clock_mono_ms() + o->wait_ms : NEVER;
+    if (p->is_keyless) {
+        p->application_at_ms = 0;
+    }
     while (!p->is_over) {
         watch_socket(p);
+        if (p->network.count > 0 && p->relay == 0 && clock_mono_ms() >= p->relay_at_ms) {
+            start_relay(p);
+        }
         if (p->agent == 0 && clock_mono_ms() >= p->agent_at_ms) {
             start_agent(p);
         }
@@ -290,12 +328,15 @@ static void supervise(struct parent *p) {
     }
 }
 
-static void stop_agent(struct parent *p, int signal_number) {
+static void stop_children(struct parent *p, int signal_number) {
     const uint64_t until_ms = clock_mono_ms() + STOP_MS;
     if (p->agent != 0) {
         (void)kill(p->agent, signal_number);
     }
-    while (p->agent != 0 && clock_mono_ms() < until_ms) {
+    if (p->relay != 0) {
+        (void)kill(p->relay, signal_number);
+    }
+    while ((p->agent != 0 || p->relay != 0) && clock_mono_ms() < until_ms) {
         await_signal(p, until_ms);
     }
 }
@@ -308,18 +349,24 @@ static RC prepare(struct parent *p) {
     /* Standard output is the application's alone: the log goes to standard error. */
     p->first_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     ENSURE(p->first_stdout >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, IO);
-    const size_t bytes =
-        sizeof(*p->memory) + (p->options->lists_keys ? AGENT_LISTING_BYTES_MAX : 0);
-    p->memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    p->memory =
+        mmap(NULL, memory_bytes(p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ENSURE(p->memory != MAP_FAILED, NOMEM);
     return p->options->secret_names == NULL ? OK : agent_secrets_map(&p->secrets);
 }
 
 /* Does for a plain enclave what a runtime would. Only faults that no retry can fix are errors. The clock and the
  * loopback device need root, which a wrapper may have given up, and many applications work without either. */
-static RC prepare_enclave(const struct agent_options *o, struct status *why) {
+static RC prepare_enclave(struct parent *p, struct status *why) {
     TRY(enclave_require(why));
-    TRY(enclave_inspect(o->app, why));
+    const struct rc rc = enclave_inspect(p->options->app, why);
+    p->is_keyless = rc.err != E_OK && why->reason == REASON_DEBUG_MODE && p->options->allows_debug;
+    if (p->is_keyless) {
+        LOG(WARN, "agent.enclave", "debug mode: starting %s without keys or secrets",
+            p->options->command[0]);
+    } else {
+        TRY(rc);
+    }
     if (timekeeper_set(why).err != E_OK) {
         LOG(WARN, "agent.enclave", "%s; start the agent as root", why->text);
     }
@@ -333,12 +380,13 @@ static RC prepare_enclave(const struct agent_options *o, struct status *why) {
 RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why) {
     struct parent p = { .options = o, .pause_ms = PAUSE_MS_MIN };
     TRY(prepare(&p));
-    TRY(agent_attests(o) ? prepare_enclave(o, why) : OK);
+    TRY(agent_attests(o) ? prepare_enclave(&p, why) : OK);
     struct rc rc = agent_listeners_init(&p.listeners, o, why);
+    rc = rc.err == E_OK ? agent_network_init(&p.network, o, &p.listeners, why) : rc;
     if (rc.err == E_OK) {
         supervise(&p);
-        stop_agent(&p, AGENT_SIGNAL);
-        stop_agent(&p, SIGKILL);
+        stop_children(&p, AGENT_SIGNAL);
+        stop_children(&p, SIGKILL);
         *exit_code = p.exit_code;
         log_line(o->log_port != 0 ? LOG_INFO : LOG_DEBUG, "agent.exit", "status=%d", p.exit_code);
     }

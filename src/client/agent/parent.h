@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The supervisor, which an enclave image runs as its first process. It starts the agent and the
- * application, restarts the agent, reaps orphans and forwards signals. If it exits, the enclave
+/* The supervisor, which an enclave image runs as its first process. It starts the agent, the relay and the
+ * application, restarts the first two, reaps orphans and forwards signals. If it exits, the enclave
  * stops, so it reads no key and no socket: outside input cannot crash it. Single-threaded. */
 #pragma once
 

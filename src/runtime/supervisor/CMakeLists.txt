@@ -1,7 +1,7 @@
 nova_module(supervisor
-  SOURCES api.c child.c keys.c listener.c privileges.c relay.c requests.c
+  SOURCES api.c child.c keys.c privileges.c requests.c
     $<IF:$<BOOL:${NOVA_KMS_PRODUCTION}>,options_production.c,options_development.c>
-  MODULES nitro http net ethereum crypto base
+  MODULES relay nitro http net ethereum crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 
 nova_program(nova-runtime SOURCES main.c)

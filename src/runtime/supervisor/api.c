@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "http/stream.h"
 #include "net/listen.h"
-#include "supervisor/listener.h"
+#include "relay/listener.h"
 #include "supervisor/requests.h"
 
 #define BUFFER_BYTES_MAX ((size_t)16 * 1024 * 1024)

@@ -12,22 +12,20 @@
  * Each relay and the log have a thread. The main thread serves the API, the clock and signals. Nothing is
  * freed before the exit, which ends the enclave. */
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/fds.h"
 #include "base/log.h"
 #include "nitro/log_relay.h"
 #include "nitro/timekeeper.h"
 #include "nitro/vsock.h"
+#include "relay/relay.h"
 #include "supervisor/api.h"
 #include "supervisor/child.h"
 #include "supervisor/options.h"
 #include "supervisor/privileges.h"
-#include "supervisor/relay.h"
 
 /* For each ingress port. It exceeds the image's NODE_CONNECTIONS_MAX and the node's 256 handshakes, so the
  * node, which knows its callers, decides whom to refuse. */
@@ -40,7 +38,6 @@
 #define FD_COUNT (OTHER_FD_COUNT + INGRESS_COUNT_MAX / EGRESS_SHARE * FD_COUNT_PER_SHARE)
 #define RELAY_COUNT 3
 #define FINISH_MS 2000 /* For the relays, and again for the log. */
-#define FINISH_CHECK_MS 10
 #define EXIT_FAILED 1
 #define EXIT_USAGE 2
 
@@ -68,7 +65,7 @@ struct runtime {
 /* Divides the descriptors in advance, so that no port can use up those of another. */
 static RC open_relays(struct runtime *runtime, struct status *why) {
     const struct options *options = &runtime->options;
-    const uint64_t limit = privileges_raise_fd_limit(FD_COUNT);
+    const uint64_t limit = relay_raise_fd_limit(FD_COUNT);
     if (limit < OTHER_FD_COUNT + FD_COUNT_PER_SHARE) {
         return FAIL(why, QUOTA, "the limit of open files is too low; raise it to %u", FD_COUNT);
     }
@@ -77,13 +74,15 @@ static RC open_relays(struct runtime *runtime, struct status *why) {
     const uint32_t ingress = share * EGRESS_SHARE;
     const uint32_t wait_ms = options->wait_ms_max;
     const struct relay_cfg cfgs[RELAY_COUNT] = {
-        { "rpc", true, OPTIONS_VSOCK_RPC, options->rpc_port, ingress, wait_ms },
-        { "http", true, OPTIONS_VSOCK_HTTP, options->http_port, ingress, wait_ms },
-        { "egress", false, OPTIONS_VSOCK_EGRESS, options->egress_port, share, wait_ms },
+        { "rpc", true, OPTIONS_VSOCK_RPC, options->rpc_port, ingress, wait_ms, "node" },
+        { "http", true, OPTIONS_VSOCK_HTTP, options->http_port, ingress, wait_ms, "node" },
+        { "egress", false, OPTIONS_VSOCK_EGRESS, options->egress_port, share, wait_ms, "node" },
     };
     runtime->ingress_count_max = ingress;
     for (size_t i = 0; i < RELAY_COUNT; i++) {
-        TRY(relay_init(&runtime->relays[i], &cfgs[i], why));
+        int fd = -1;
+        TRY(relay_listen(&cfgs[i], &fd, why));
+        TRY(relay_init(&runtime->relays[i], &cfgs[i], fd, why));
     }
     return OK;
 }
@@ -105,16 +104,6 @@ static RC prepare(struct runtime *runtime, struct status *why) {
     return api_start(&runtime->loop, options->api_port, &runtime->keys, why);
 }
 
-/* Gives the node's last responses time to reach the host. */
-static void drain_relays(const struct runtime *runtime) {
-    const uint64_t deadline_at_ms = clock_mono_ms() + FINISH_MS;
-    for (size_t i = 0; i < RELAY_COUNT; i++) {
-        while (!relay_is_drained(runtime->relays[i]) && clock_mono_ms() < deadline_at_ms) {
-            (void)poll(NULL, 0, FINISH_CHECK_MS);
-        }
-    }
-}
-
 /* Returns when the node has exited. */
 static RC run(struct runtime *runtime, struct status *why) {
     const struct options *options = &runtime->options;
@@ -134,7 +123,7 @@ static RC run(struct runtime *runtime, struct status *why) {
         runtime->ingress_count_max, runtime->node.pid);
     (void)uv_run(&runtime->loop, UV_RUN_DEFAULT);
     LOG(INFO, "runtime.exit", "status=%d", runtime->node.exit_code);
-    drain_relays(runtime);
+    relay_drain(runtime->relays, RELAY_COUNT, FINISH_MS);
     return OK;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runtime's limits, devices, user and capabilities. See privileges.h and capabilities(7). */
+/* The runtime's devices, user and capabilities. See privileges.h and capabilities(7). */
 #define _GNU_SOURCE /* setresuid, setresgid */
 #include "supervisor/privileges.h"
 
@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -24,20 +23,6 @@
 #define SEED_BYTES 256
 #define TCP_UNSENT_BYTES_MAX 131072
 #define ID PRIVILEGES_RUNTIME_ID
-
-uint64_t privileges_raise_fd_limit(uint64_t count) {
-    struct rlimit limit = { 0 };
-    ASSERT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    if (limit.rlim_cur >= count) {
-        return limit.rlim_cur;
-    }
-    const struct rlimit wanted = { count, limit.rlim_max > count ? limit.rlim_max : count };
-    const struct rlimit permitted = { limit.rlim_max, limit.rlim_max };
-    if (setrlimit(RLIMIT_NOFILE, &wanted) == 0) {
-        return count;
-    }
-    return setrlimit(RLIMIT_NOFILE, &permitted) == 0 ? limit.rlim_max : limit.rlim_cur;
-}
 
 static RC seed_kernel(struct status *why) {
     AUTO(secret_close) struct secret memory = { 0 };

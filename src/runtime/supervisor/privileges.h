@@ -8,10 +8,6 @@
  * other as its owner. */
 #define PRIVILEGES_RUNTIME_ID 65531
 
-/* Raises the descriptor limit to count if that is permitted, and otherwise as far as it is. Returns the
- * limit. An enclave starts with 1,024. */
-uint64_t privileges_raise_fd_limit(uint64_t count);
-
 /* Seeds the kernel's random generator from the security module, because the node's keys come from it and the
  * host influences an enclave's other sources. Then restricts /dev/nsm to the runtime's user, because whoever
  * can open it can attest any key. Also limits every TCP socket's queue. Only in an enclave. Blocks and fails like

@@ -271,7 +271,7 @@ static RC take_ticket(struct port *port, const struct rpc_screening *got,
                    ? reconnect(port, next, why)
                    : FAIL(why, UNAVAILABLE,
                           "the server behind vsock:%u returns a malformed ticket, "
-                          "so it is no node. Check its vsock-proxy on the parent",
+                          "so it is no node. Check its relay on the parent",
                           port->number);
     }
     if (got->status.code == STATUS_RESOURCE_EXHAUSTED && !got->is_goaway &&
@@ -317,7 +317,7 @@ static RC take_proof(struct port *port, const struct rpc_screening *got,
     if (rc.err != E_OK && rc.err != E_AGAIN) {
         const struct status cause = *why;
         status_set(why, cause.code,
-                   "the node behind vsock:%u is refused: %.130s. Check its vsock-proxy on the "
+                   "the node behind vsock:%u is refused: %.130s. Check its relay on the "
                    "parent, and run: novakmsctl app check",
                    port->number, cause.text);
     }

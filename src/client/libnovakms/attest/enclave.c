@@ -38,11 +38,11 @@ static RC read_grant(const struct attestation_document *fields, const struct app
                      struct grant *out, struct status *why) {
     for (size_t i = 0; i < IMAGE_PCR_COUNT; i++) {
         if (span_is_zero(fields->pcrs[i])) {
-            return FAIL_FOR(
-                why, DENIED, DEBUG_MODE,
-                "the enclave runs in debug mode, which hides its code from the nodes. "
-                "Repeat nitro-cli run-enclave without --debug-mode and "
-                "--attach-console; novakms-agent --log-vsock PORT replaces the console");
+            return FAIL_FOR(why, DENIED, DEBUG_MODE,
+                            "the enclave runs in debug mode, which hides its code from the nodes. "
+                            "Repeat nitro-cli run-enclave without --debug-mode and "
+                            "--attach-console. To see why a program fails, use novakms-agent's "
+                            "--log-output or --debug-without-keys");
         }
     }
     const struct rc rc = grant_of_document(fields, file->app_id, !file->hosts.is_any, out, why);
@@ -145,7 +145,7 @@ static bool explain_grant(const struct enclave_refusal *r, struct status *why) {
     return true;
 }
 
-#define REPOINT "On the parent, point its vsock-proxy at a node that novakmsctl nodes lists"
+#define REPOINT "On the parent, point its relay at a node that novakmsctl nodes lists"
 
 /* Returns a text that follows "the node behind vsock:PORT". */
 static const char *explain_node(const struct enclave_refusal *r) {
@@ -191,8 +191,8 @@ void enclave_explain_setback(uint16_t port, enum rpc_setback setback, struct sta
     switch (setback) {
     case RPC_SETBACK_NO_RELAY:
         status_set(why, STATUS_UNAVAILABLE,
-                   "no proxy listens on the parent (%.80s). Run there: vsock-proxy %u NODE 8443 "
-                   "--config FILE",
+                   "no proxy listens on the parent (%.80s). Relay vsock port %u to a node, as "
+                   "tools/host/application start does",
                    cause.text, port);
         break;
     case RPC_SETBACK_CLOSED:

@@ -9,7 +9,8 @@ static const struct app_file file = { .app_id = UINT64_MAX, .chain_id = UINT64_M
 static void assert_usable(const struct status *why) {
     assert_true(strlen(why->text) < NOVAKMS_TEXT_BYTES);
     assert_true(strstr(why->text, "novakmsctl ") != NULL ||
-                strstr(why->text, "vsock-proxy ") != NULL);
+                strstr(why->text, "vsock-proxy ") != NULL ||
+                strstr(why->text, "tools/host/application ") != NULL);
     assert_null(strstr(why->text, "evil"));
 }
 

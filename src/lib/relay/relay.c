@@ -3,29 +3,33 @@
  *
  * A read goes into the relay's one buffer, and is written to the other socket at once. Only the part that the
  * socket does not take is kept, and that direction is not read again until it is written. */
-#include "supervisor/relay.h"
+#include "relay/relay.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <utlist.h>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/fds.h"
 #include "base/log.h"
 #include "net/listen.h"
 #include "net/thread.h"
 #include "nitro/vsock.h"
-#include "supervisor/listener.h"
+#include "relay/listener.h"
 
 #define SWEEP_COUNT 10 /* How often stalled connections are checked within wait_ms_max. */
 /* A connection that has had a response is not replaced sooner, so a slow reader survives a flood. */
 #define GRACE_MS 2000
 /* The kernel keeps a page for each small vsock packet, so one unread socket can hold 8 MiB. */
 #define CLOGGED_COUNT_MAX 16
+#define DRAIN_CHECK_MS 10
 
 /* One socket of a connection, and the bytes on their way to it. */
 struct side {
@@ -136,7 +140,7 @@ static bool open_side(struct side *side, int fd, bool is_tcp) {
     if (is_tcp) {
         /* With Nagle's algorithm, the end of a message would wait 40 ms for an acknowledgement. */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-        /* Otherwise the kernel would queue megabytes for each connection that the node does not read. */
+        /* Otherwise the kernel would queue megabytes for each connection that the inner side does not read. */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof(unsent_max));
     }
     side->fd = fd;
@@ -212,9 +216,9 @@ static RC connect_loopback(uint16_t port, int *out, struct status *why) {
 }
 
 static void log_unreachable(const struct relay_cfg *cfg, const char *reason) {
-    if (cfg->is_ingress) { /* Usual until the node has opened its port. */
-        LOG_LIMITED(INFO, "runtime.ingress", "port=%s reason=\"cannot reach the node: %s\"",
-                    cfg->name, reason);
+    if (cfg->is_ingress) { /* Usual until the inner side has opened its port. */
+        LOG_LIMITED(INFO, "runtime.ingress", "port=%s reason=\"cannot reach the %s: %s\"",
+                    cfg->name, cfg->inner, reason);
     } else {
         LOG_LIMITED(WARN, "runtime.egress", "reason=\"%s; check the host's egress proxy\"", reason);
     }
@@ -380,16 +384,34 @@ static void accepted_cb(void *ctx, int fd) {
 
 /* ---- Lifecycle ---- */
 
-RC relay_init(struct relay **out, const struct relay_cfg *cfg, struct status *why) {
-    struct relay *relay = calloc(1, sizeof(*relay));
+uint64_t relay_raise_fd_limit(uint64_t count) {
+    struct rlimit limit = { 0 };
+    ASSERT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    if (limit.rlim_cur >= count) {
+        return limit.rlim_cur;
+    }
+    const struct rlimit wanted = { count, limit.rlim_max > count ? limit.rlim_max : count };
+    const struct rlimit permitted = { limit.rlim_max, limit.rlim_max };
+    if (setrlimit(RLIMIT_NOFILE, &wanted) == 0) {
+        return count;
+    }
+    return setrlimit(RLIMIT_NOFILE, &permitted) == 0 ? limit.rlim_max : limit.rlim_cur;
+}
+
+RC relay_listen(const struct relay_cfg *cfg, int *fd, struct status *why) {
     uint16_t port = 0;
+    return cfg->is_ingress ? vsock_listen(cfg->vsock_port, fd, why)
+                           : listen_open("127.0.0.1", cfg->loopback_port, fd, &port, why);
+}
+
+RC relay_init(struct relay **out, const struct relay_cfg *cfg, int fd, struct status *why) {
+    struct relay *relay = calloc(1, sizeof(*relay));
     *out = relay;
     ENSURE(relay != NULL, NOMEM);
     relay->cfg = *cfg;
     struct listener *listener = &relay->listener;
-    *listener = (struct listener){ .name = cfg->name, .accepted_cb = accepted_cb, .ctx = relay };
-    TRY(cfg->is_ingress ? vsock_listen(cfg->vsock_port, &listener->fd, why)
-                        : listen_open("127.0.0.1", cfg->loopback_port, &listener->fd, &port, why));
+    *listener =
+        (struct listener){ .name = cfg->name, .fd = fd, .accepted_cb = accepted_cb, .ctx = relay };
     TRY(net_thread_init(&relay->thread));
     const uint64_t sweep_ms = cfg->wait_ms_max / SWEEP_COUNT + 1;
     (void)uv_timer_init(&relay->thread.loop, &relay->sweep);
@@ -408,6 +430,11 @@ RC relay_start(struct relay *relay) {
     return net_thread_start(&relay->thread, run, relay);
 }
 
-bool relay_is_drained(const struct relay *relay) {
-    return atomic_load(&relay->delivering_count) == 0;
+void relay_drain(struct relay *const *relays, size_t count, uint32_t timeout_ms) {
+    const uint64_t deadline_at_ms = clock_mono_ms() + timeout_ms;
+    for (size_t i = 0; i < count; i++) {
+        while (atomic_load(&relays[i]->delivering_count) > 0 && clock_mono_ms() < deadline_at_ms) {
+            (void)poll(NULL, 0, DRAIN_CHECK_MS);
+        }
+    }
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The accept loop. See listener.h. */
 #define _GNU_SOURCE /* accept4 */
-#include "supervisor/listener.h"
+#include "relay/listener.h"
 
 #include <errno.h>
 
