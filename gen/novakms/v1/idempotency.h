@@ -25,6 +25,7 @@
     X("DisableKey", "novakms.v1.OwnerService", IDEMPOTENT) \
     X("EnableKey", "novakms.v1.OwnerService", IDEMPOTENT) \
     X("Encrypt", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
+    X("ExportKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("FetchShare", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
     X("GenerateDataKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \
     X("Get", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
@@ -33,6 +34,7 @@
     X("GetAttestation", "novakms.v1.NodeService", NO_SIDE_EFFECTS) \
     X("GetChallenge", "novakms.v1.RecoveryService", NO_SIDE_EFFECTS) \
     X("GetDigest", "novakms.v1.PeerService", NO_SIDE_EFFECTS) \
+    X("GetImportRecipient", "novakms.v1.PublicKeyService", NO_SIDE_EFFECTS) \
     X("GetLatest", "novakms.v1.KmsService", NO_SIDE_EFFECTS) \
     X("GetOwner", "novakms.v1.OwnerService", NO_SIDE_EFFECTS) \
     X("GetPublicKey", "novakms.v1.KeyService", NO_SIDE_EFFECTS) \

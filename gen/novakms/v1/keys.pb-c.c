@@ -1987,6 +1987,186 @@ void   novakms__v1__prove_signer_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__prove_signer_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__export_key_request__init
+                     (Novakms__V1__ExportKeyRequest         *message)
+{
+  static const Novakms__V1__ExportKeyRequest init_value = NOVAKMS__V1__EXPORT_KEY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__export_key_request__get_packed_size
+                     (const Novakms__V1__ExportKeyRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__export_key_request__pack
+                     (const Novakms__V1__ExportKeyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__export_key_request__pack_to_buffer
+                     (const Novakms__V1__ExportKeyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ExportKeyRequest *
+       novakms__v1__export_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ExportKeyRequest *)
+     protobuf_c_message_unpack (&novakms__v1__export_key_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__export_key_request__free_unpacked
+                     (Novakms__V1__ExportKeyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__export_key_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__export_key_response__init
+                     (Novakms__V1__ExportKeyResponse         *message)
+{
+  static const Novakms__V1__ExportKeyResponse init_value = NOVAKMS__V1__EXPORT_KEY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__export_key_response__get_packed_size
+                     (const Novakms__V1__ExportKeyResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__export_key_response__pack
+                     (const Novakms__V1__ExportKeyResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__export_key_response__pack_to_buffer
+                     (const Novakms__V1__ExportKeyResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__export_key_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ExportKeyResponse *
+       novakms__v1__export_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ExportKeyResponse *)
+     protobuf_c_message_unpack (&novakms__v1__export_key_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__export_key_response__free_unpacked
+                     (Novakms__V1__ExportKeyResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__export_key_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_import_recipient_request__init
+                     (Novakms__V1__GetImportRecipientRequest         *message)
+{
+  static const Novakms__V1__GetImportRecipientRequest init_value = NOVAKMS__V1__GET_IMPORT_RECIPIENT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_import_recipient_request__get_packed_size
+                     (const Novakms__V1__GetImportRecipientRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_import_recipient_request__pack
+                     (const Novakms__V1__GetImportRecipientRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_import_recipient_request__pack_to_buffer
+                     (const Novakms__V1__GetImportRecipientRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetImportRecipientRequest *
+       novakms__v1__get_import_recipient_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetImportRecipientRequest *)
+     protobuf_c_message_unpack (&novakms__v1__get_import_recipient_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_import_recipient_request__free_unpacked
+                     (Novakms__V1__GetImportRecipientRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_import_recipient_response__init
+                     (Novakms__V1__GetImportRecipientResponse         *message)
+{
+  static const Novakms__V1__GetImportRecipientResponse init_value = NOVAKMS__V1__GET_IMPORT_RECIPIENT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_import_recipient_response__get_packed_size
+                     (const Novakms__V1__GetImportRecipientResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_import_recipient_response__pack
+                     (const Novakms__V1__GetImportRecipientResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_import_recipient_response__pack_to_buffer
+                     (const Novakms__V1__GetImportRecipientResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetImportRecipientResponse *
+       novakms__v1__get_import_recipient_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetImportRecipientResponse *)
+     protobuf_c_message_unpack (&novakms__v1__get_import_recipient_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_import_recipient_response__free_unpacked
+                     (Novakms__V1__GetImportRecipientResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_import_recipient_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor novakms__v1__version_run__field_descriptors[2] =
 {
   {
@@ -2436,7 +2616,7 @@ const ProtobufCMessageDescriptor novakms__v1__describe_key_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__describe_key_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__list_keys_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__list_keys_request__field_descriptors[3] =
 {
   {
     "after",
@@ -2462,15 +2642,28 @@ static const ProtobufCFieldDescriptor novakms__v1__list_keys_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "include_all",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ListKeysRequest, include_all),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__list_keys_request__field_indices_by_name[] = {
   0,   /* field[0] = after */
+  2,   /* field[2] = include_all */
   1,   /* field[1] = limit */
 };
 static const ProtobufCIntRange novakms__v1__list_keys_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__list_keys_request__descriptor =
 {
@@ -2480,7 +2673,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_keys_request__descriptor =
   "Novakms__V1__ListKeysRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ListKeysRequest),
-  2,
+  3,
   novakms__v1__list_keys_request__field_descriptors,
   novakms__v1__list_keys_request__field_indices_by_name,
   1,  novakms__v1__list_keys_request__number_ranges,
@@ -3510,7 +3703,7 @@ const ProtobufCMessageDescriptor novakms__v1__batch_cipher_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__batch_cipher_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__sign_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__sign_request__field_descriptors[5] =
 {
   {
     "name",
@@ -3560,17 +3753,30 @@ static const ProtobufCFieldDescriptor novakms__v1__sign_request__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wrapped_key",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignRequest, wrapped_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__sign_request__field_indices_by_name[] = {
   2,   /* field[2] = input */
   3,   /* field[3] = is_digest */
   0,   /* field[0] = name */
   1,   /* field[1] = version */
+  4,   /* field[4] = wrapped_key */
 };
 static const ProtobufCIntRange novakms__v1__sign_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__sign_request__descriptor =
 {
@@ -3580,7 +3786,7 @@ const ProtobufCMessageDescriptor novakms__v1__sign_request__descriptor =
   "Novakms__V1__SignRequest",
   "novakms.v1",
   sizeof(Novakms__V1__SignRequest),
-  4,
+  5,
   novakms__v1__sign_request__field_descriptors,
   novakms__v1__sign_request__field_indices_by_name,
   1,  novakms__v1__sign_request__number_ranges,
@@ -3664,7 +3870,7 @@ const ProtobufCMessageDescriptor novakms__v1__sign_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__sign_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_public_key_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__get_public_key_request__field_descriptors[3] =
 {
   {
     "name",
@@ -3690,15 +3896,28 @@ static const ProtobufCFieldDescriptor novakms__v1__get_public_key_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wrapped_key",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetPublicKeyRequest, wrapped_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_public_key_request__field_indices_by_name[] = {
   0,   /* field[0] = name */
   1,   /* field[1] = version */
+  2,   /* field[2] = wrapped_key */
 };
 static const ProtobufCIntRange novakms__v1__get_public_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_public_key_request__descriptor =
 {
@@ -3708,7 +3927,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_public_key_request__descriptor
   "Novakms__V1__GetPublicKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GetPublicKeyRequest),
-  2,
+  3,
   novakms__v1__get_public_key_request__field_descriptors,
   novakms__v1__get_public_key_request__field_indices_by_name,
   1,  novakms__v1__get_public_key_request__number_ranges,
@@ -3960,7 +4179,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_public_key_response__descripto
   (ProtobufCMessageInit) novakms__v1__get_public_key_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__sign_schnorr_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__sign_schnorr_request__field_descriptors[6] =
 {
   {
     "name",
@@ -4022,6 +4241,18 @@ static const ProtobufCFieldDescriptor novakms__v1__sign_schnorr_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wrapped_key",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SignSchnorrRequest, wrapped_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__sign_schnorr_request__field_indices_by_name[] = {
   2,   /* field[2] = digest */
@@ -4029,11 +4260,12 @@ static const unsigned novakms__v1__sign_schnorr_request__field_indices_by_name[]
   0,   /* field[0] = name */
   4,   /* field[4] = script_root */
   1,   /* field[1] = version */
+  5,   /* field[5] = wrapped_key */
 };
 static const ProtobufCIntRange novakms__v1__sign_schnorr_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_request__descriptor =
 {
@@ -4043,7 +4275,7 @@ const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_request__descriptor =
   "Novakms__V1__SignSchnorrRequest",
   "novakms.v1",
   sizeof(Novakms__V1__SignSchnorrRequest),
-  5,
+  6,
   novakms__v1__sign_schnorr_request__field_descriptors,
   novakms__v1__sign_schnorr_request__field_indices_by_name,
   1,  novakms__v1__sign_schnorr_request__number_ranges,
@@ -4127,7 +4359,7 @@ const ProtobufCMessageDescriptor novakms__v1__sign_schnorr_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__sign_schnorr_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_schnorr_key_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__get_schnorr_key_request__field_descriptors[6] =
 {
   {
     "name",
@@ -4189,6 +4421,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_schnorr_key_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wrapped_key",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetSchnorrKeyRequest, wrapped_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_schnorr_key_request__field_indices_by_name[] = {
   2,   /* field[2] = is_taproot */
@@ -4196,11 +4440,12 @@ static const unsigned novakms__v1__get_schnorr_key_request__field_indices_by_nam
   4,   /* field[4] = network */
   3,   /* field[3] = script_root */
   1,   /* field[1] = version */
+  5,   /* field[5] = wrapped_key */
 };
 static const ProtobufCIntRange novakms__v1__get_schnorr_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_request__descriptor =
 {
@@ -4210,7 +4455,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_schnorr_key_request__descripto
   "Novakms__V1__GetSchnorrKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GetSchnorrKeyRequest),
-  5,
+  6,
   novakms__v1__get_schnorr_key_request__field_descriptors,
   novakms__v1__get_schnorr_key_request__field_indices_by_name,
   1,  novakms__v1__get_schnorr_key_request__number_ranges,
@@ -4907,6 +5152,249 @@ const ProtobufCMessageDescriptor novakms__v1__prove_signer_response__descriptor 
   (ProtobufCMessageInit) novakms__v1__prove_signer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor novakms__v1__export_key_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "recipient",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyRequest, recipient),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__export_key_request__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+  2,   /* field[2] = recipient */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__export_key_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__export_key_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ExportKeyRequest",
+  "ExportKeyRequest",
+  "Novakms__V1__ExportKeyRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__ExportKeyRequest),
+  3,
+  novakms__v1__export_key_request__field_descriptors,
+  novakms__v1__export_key_request__field_indices_by_name,
+  1,  novakms__v1__export_key_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__export_key_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__export_key_response__field_descriptors[4] =
+{
+  {
+    "age_file",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyResponse, age_file),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyResponse, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyResponse, type),
+    &novakms__v1__key_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "public_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ExportKeyResponse, public_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__export_key_response__field_indices_by_name[] = {
+  0,   /* field[0] = age_file */
+  3,   /* field[3] = public_key */
+  2,   /* field[2] = type */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__export_key_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__export_key_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ExportKeyResponse",
+  "ExportKeyResponse",
+  "Novakms__V1__ExportKeyResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__ExportKeyResponse),
+  4,
+  novakms__v1__export_key_response__field_descriptors,
+  novakms__v1__export_key_response__field_indices_by_name,
+  1,  novakms__v1__export_key_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__export_key_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_import_recipient_request__field_descriptors[2] =
+{
+  {
+    "app_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetImportRecipientRequest, app_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetImportRecipientRequest, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_import_recipient_request__field_indices_by_name[] = {
+  0,   /* field[0] = app_id */
+  1,   /* field[1] = generation */
+};
+static const ProtobufCIntRange novakms__v1__get_import_recipient_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_import_recipient_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetImportRecipientRequest",
+  "GetImportRecipientRequest",
+  "Novakms__V1__GetImportRecipientRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetImportRecipientRequest),
+  2,
+  novakms__v1__get_import_recipient_request__field_descriptors,
+  novakms__v1__get_import_recipient_request__field_indices_by_name,
+  1,  novakms__v1__get_import_recipient_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_import_recipient_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_import_recipient_response__field_descriptors[2] =
+{
+  {
+    "recipient",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetImportRecipientResponse, recipient),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "signature",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetImportRecipientResponse, signature),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_import_recipient_response__field_indices_by_name[] = {
+  0,   /* field[0] = recipient */
+  1,   /* field[1] = signature */
+};
+static const ProtobufCIntRange novakms__v1__get_import_recipient_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_import_recipient_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetImportRecipientResponse",
+  "GetImportRecipientResponse",
+  "Novakms__V1__GetImportRecipientResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetImportRecipientResponse),
+  2,
+  novakms__v1__get_import_recipient_response__field_descriptors,
+  novakms__v1__get_import_recipient_response__field_indices_by_name,
+  1,  novakms__v1__get_import_recipient_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_import_recipient_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue novakms__v1__key_type__enum_values_by_number[7] =
 {
   { "KEY_TYPE_UNSPECIFIED", "NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED", 0 },
@@ -4977,7 +5465,7 @@ const ProtobufCEnumDescriptor novakms__v1__bitcoin_network__descriptor =
   novakms__v1__bitcoin_network__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[21] =
+static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descriptors[22] =
 {
   { "CreateKey", &novakms__v1__create_key_request__descriptor, &novakms__v1__create_key_response__descriptor },
   { "DescribeKey", &novakms__v1__describe_key_request__descriptor, &novakms__v1__describe_key_response__descriptor },
@@ -5000,6 +5488,7 @@ static const ProtobufCMethodDescriptor novakms__v1__key_service__method_descript
   { "GetSchnorrKey", &novakms__v1__get_schnorr_key_request__descriptor, &novakms__v1__get_schnorr_key_response__descriptor },
   { "ComputeMac", &novakms__v1__compute_mac_request__descriptor, &novakms__v1__compute_mac_response__descriptor },
   { "VerifyMac", &novakms__v1__verify_mac_request__descriptor, &novakms__v1__verify_mac_response__descriptor },
+  { "ExportKey", &novakms__v1__export_key_request__descriptor, &novakms__v1__export_key_response__descriptor },
 };
 const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   10,        /* BatchDecrypt */
@@ -5011,6 +5500,7 @@ const unsigned novakms__v1__key_service__method_indices_by_name[] = {
   1,        /* DescribeKey */
   4,        /* DisableKey */
   5,        /* Encrypt */
+  21,        /* ExportKey */
   8,        /* GenerateDataKey */
   13,        /* GetPublicKey */
   18,        /* GetSchnorrKey */
@@ -5031,7 +5521,7 @@ const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor =
   "KeyService",
   "Novakms__V1__KeyService",
   "novakms.v1",
-  21,
+  22,
   novakms__v1__key_service__method_descriptors,
   novakms__v1__key_service__method_indices_by_name
 };
@@ -5203,6 +5693,14 @@ void novakms__v1__key_service__verify_mac(ProtobufCService *service,
   assert(service->descriptor == &novakms__v1__key_service__descriptor);
   service->invoke(service, 20, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void novakms__v1__key_service__export_key(ProtobufCService *service,
+                                          const Novakms__V1__ExportKeyRequest *input,
+                                          Novakms__V1__ExportKeyResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__key_service__descriptor);
+  service->invoke(service, 21, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
                                      Novakms__V1__KeyService_ServiceDestroy destroy)
 {
@@ -5210,11 +5708,13 @@ void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
                                      &novakms__v1__key_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor novakms__v1__public_key_service__method_descriptors[1] =
+static const ProtobufCMethodDescriptor novakms__v1__public_key_service__method_descriptors[2] =
 {
   { "GetPublishedKey", &novakms__v1__get_published_key_request__descriptor, &novakms__v1__get_public_key_response__descriptor },
+  { "GetImportRecipient", &novakms__v1__get_import_recipient_request__descriptor, &novakms__v1__get_import_recipient_response__descriptor },
 };
 const unsigned novakms__v1__public_key_service__method_indices_by_name[] = {
+  1,        /* GetImportRecipient */
   0         /* GetPublishedKey */
 };
 const ProtobufCServiceDescriptor novakms__v1__public_key_service__descriptor =
@@ -5224,7 +5724,7 @@ const ProtobufCServiceDescriptor novakms__v1__public_key_service__descriptor =
   "PublicKeyService",
   "Novakms__V1__PublicKeyService",
   "novakms.v1",
-  1,
+  2,
   novakms__v1__public_key_service__method_descriptors,
   novakms__v1__public_key_service__method_indices_by_name
 };
@@ -5235,6 +5735,14 @@ void novakms__v1__public_key_service__get_published_key(ProtobufCService *servic
 {
   assert(service->descriptor == &novakms__v1__public_key_service__descriptor);
   service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__public_key_service__get_import_recipient(ProtobufCService *service,
+                                                           const Novakms__V1__GetImportRecipientRequest *input,
+                                                           Novakms__V1__GetImportRecipientResponse_Closure closure,
+                                                           void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__public_key_service__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__public_key_service__init (Novakms__V1__PublicKeyService_Service *service,
                                             Novakms__V1__PublicKeyService_ServiceDestroy destroy)

@@ -60,6 +60,10 @@ typedef struct Novakms__V1__ListSecretsRequest Novakms__V1__ListSecretsRequest;
 typedef struct Novakms__V1__ListSecretsResponse Novakms__V1__ListSecretsResponse;
 typedef struct Novakms__V1__ProveSignerRequest Novakms__V1__ProveSignerRequest;
 typedef struct Novakms__V1__ProveSignerResponse Novakms__V1__ProveSignerResponse;
+typedef struct Novakms__V1__ExportKeyRequest Novakms__V1__ExportKeyRequest;
+typedef struct Novakms__V1__ExportKeyResponse Novakms__V1__ExportKeyResponse;
+typedef struct Novakms__V1__GetImportRecipientRequest Novakms__V1__GetImportRecipientRequest;
+typedef struct Novakms__V1__GetImportRecipientResponse Novakms__V1__GetImportRecipientResponse;
 
 
 /* --- enums --- */
@@ -254,10 +258,14 @@ struct  Novakms__V1__ListKeysRequest
    * Keys to return, 1 to 1000. 0 means 100.
    */
   uint32_t limit;
+  /*
+   * Begins the list with the names under .export/ and .import/, which clients up to release 0.5.0 cannot parse.
+   */
+  protobuf_c_boolean include_all;
 };
 #define NOVAKMS__V1__LIST_KEYS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__list_keys_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Novakms__V1__ListKeysResponse
@@ -558,10 +566,15 @@ struct  Novakms__V1__SignRequest
    * P256: the input is a SHA-256 digest. No effect for SECP256K1. INVALID_ARGUMENT for ED25519.
    */
   protobuf_c_boolean is_digest;
+  /*
+   * Required for a name under .import/, and refused for any other: the key, as an age file of at most 512 bytes for
+   * the import recipient of the key's generation. The agent takes it from the application file.
+   */
+  ProtobufCBinaryData wrapped_key;
 };
 #define NOVAKMS__V1__SIGN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__sign_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, {0,NULL} }
 
 
 struct  Novakms__V1__SignResponse
@@ -589,10 +602,14 @@ struct  Novakms__V1__GetPublicKeyRequest
   ProtobufCMessage base;
   char *name;
   uint32_t version;
+  /*
+   * As in SignRequest.
+   */
+  ProtobufCBinaryData wrapped_key;
 };
 #define NOVAKMS__V1__GET_PUBLIC_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_public_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
 
 
 struct  Novakms__V1__GetPublishedKeyRequest
@@ -628,7 +645,7 @@ struct  Novakms__V1__GetPublicKeyResponse
    */
   ProtobufCBinaryData public_key;
   /*
-   * The cluster's EIP-712 signature: r, s, v (27 or 28).
+   * The cluster's EIP-712 signature: r, s, v (27 or 28). Empty for an imported key, which somebody else has known.
    */
   ProtobufCBinaryData signature;
   /*
@@ -663,10 +680,14 @@ struct  Novakms__V1__SignSchnorrRequest
    * The Merkle root of the output's scripts, 32 bytes. Empty for an output without scripts (BIP 86). Needs is_taproot.
    */
   ProtobufCBinaryData script_root;
+  /*
+   * As in SignRequest.
+   */
+  ProtobufCBinaryData wrapped_key;
 };
 #define NOVAKMS__V1__SIGN_SCHNORR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__sign_schnorr_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__SignSchnorrResponse
@@ -699,10 +720,14 @@ struct  Novakms__V1__GetSchnorrKeyRequest
   protobuf_c_boolean is_taproot;
   ProtobufCBinaryData script_root;
   Novakms__V1__BitcoinNetwork network;
+  /*
+   * As in SignRequest.
+   */
+  ProtobufCBinaryData wrapped_key;
 };
 #define NOVAKMS__V1__GET_SCHNORR_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_schnorr_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, {0,NULL}, NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_MAINNET }
+    , (char *)protobuf_c_empty_string, 0, 0, {0,NULL}, NOVAKMS__V1__BITCOIN_NETWORK__BITCOIN_NETWORK_MAINNET, {0,NULL} }
 
 
 struct  Novakms__V1__GetSchnorrKeyResponse
@@ -888,6 +913,70 @@ struct  Novakms__V1__ProveSignerResponse
 #define NOVAKMS__V1__PROVE_SIGNER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__prove_signer_response__descriptor) \
     , {0,NULL} }
+
+
+struct  Novakms__V1__ExportKeyRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  uint32_t version;
+  /*
+   * An X25519 recipient of age, "age1...".
+   */
+  char *recipient;
+};
+#define NOVAKMS__V1__EXPORT_KEY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__export_key_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Novakms__V1__ExportKeyResponse
+{
+  ProtobufCMessage base;
+  /*
+   * A binary age file. Its plaintext ends with a newline. SECP256K1: 0x and 64 hex digits. ED25519: Solana's key
+   * file, a JSON array of 64 numbers. P256: PKCS #8 in PEM.
+   */
+  ProtobufCBinaryData age_file;
+  /*
+   * As in SignResponse.
+   */
+  uint32_t version;
+  Novakms__V1__KeyType type;
+  ProtobufCBinaryData public_key;
+};
+#define NOVAKMS__V1__EXPORT_KEY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__export_key_response__descriptor) \
+    , {0,NULL}, 0, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, {0,NULL} }
+
+
+struct  Novakms__V1__GetImportRecipientRequest
+{
+  ProtobufCMessage base;
+  uint64_t app_id;
+  uint32_t generation;
+};
+#define NOVAKMS__V1__GET_IMPORT_RECIPIENT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_import_recipient_request__descriptor) \
+    , 0, 0 }
+
+
+struct  Novakms__V1__GetImportRecipientResponse
+{
+  ProtobufCMessage base;
+  /*
+   * An X25519 public key, 32 bytes.
+   */
+  ProtobufCBinaryData recipient;
+  /*
+   * The EIP-712 signature of that generation's statement signer: r, s, v (27 or 28). Verify it before you encrypt a
+   * key. docs/reference/named-keys.md has its types.
+   */
+  ProtobufCBinaryData signature;
+};
+#define NOVAKMS__V1__GET_IMPORT_RECIPIENT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_import_recipient_response__descriptor) \
+    , {0,NULL}, {0,NULL} }
 
 
 /* Novakms__V1__VersionRun methods */
@@ -1726,6 +1815,82 @@ Novakms__V1__ProveSignerResponse *
 void   novakms__v1__prove_signer_response__free_unpacked
                      (Novakms__V1__ProveSignerResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__ExportKeyRequest methods */
+void   novakms__v1__export_key_request__init
+                     (Novakms__V1__ExportKeyRequest         *message);
+size_t novakms__v1__export_key_request__get_packed_size
+                     (const Novakms__V1__ExportKeyRequest   *message);
+size_t novakms__v1__export_key_request__pack
+                     (const Novakms__V1__ExportKeyRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__export_key_request__pack_to_buffer
+                     (const Novakms__V1__ExportKeyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ExportKeyRequest *
+       novakms__v1__export_key_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__export_key_request__free_unpacked
+                     (Novakms__V1__ExportKeyRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ExportKeyResponse methods */
+void   novakms__v1__export_key_response__init
+                     (Novakms__V1__ExportKeyResponse         *message);
+size_t novakms__v1__export_key_response__get_packed_size
+                     (const Novakms__V1__ExportKeyResponse   *message);
+size_t novakms__v1__export_key_response__pack
+                     (const Novakms__V1__ExportKeyResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__export_key_response__pack_to_buffer
+                     (const Novakms__V1__ExportKeyResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ExportKeyResponse *
+       novakms__v1__export_key_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__export_key_response__free_unpacked
+                     (Novakms__V1__ExportKeyResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetImportRecipientRequest methods */
+void   novakms__v1__get_import_recipient_request__init
+                     (Novakms__V1__GetImportRecipientRequest         *message);
+size_t novakms__v1__get_import_recipient_request__get_packed_size
+                     (const Novakms__V1__GetImportRecipientRequest   *message);
+size_t novakms__v1__get_import_recipient_request__pack
+                     (const Novakms__V1__GetImportRecipientRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_import_recipient_request__pack_to_buffer
+                     (const Novakms__V1__GetImportRecipientRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetImportRecipientRequest *
+       novakms__v1__get_import_recipient_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_import_recipient_request__free_unpacked
+                     (Novakms__V1__GetImportRecipientRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetImportRecipientResponse methods */
+void   novakms__v1__get_import_recipient_response__init
+                     (Novakms__V1__GetImportRecipientResponse         *message);
+size_t novakms__v1__get_import_recipient_response__get_packed_size
+                     (const Novakms__V1__GetImportRecipientResponse   *message);
+size_t novakms__v1__get_import_recipient_response__pack
+                     (const Novakms__V1__GetImportRecipientResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_import_recipient_response__pack_to_buffer
+                     (const Novakms__V1__GetImportRecipientResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetImportRecipientResponse *
+       novakms__v1__get_import_recipient_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_import_recipient_response__free_unpacked
+                     (Novakms__V1__GetImportRecipientResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Novakms__V1__VersionRun_Closure)
@@ -1860,6 +2025,18 @@ typedef void (*Novakms__V1__ProveSignerRequest_Closure)
 typedef void (*Novakms__V1__ProveSignerResponse_Closure)
                  (const Novakms__V1__ProveSignerResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__ExportKeyRequest_Closure)
+                 (const Novakms__V1__ExportKeyRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ExportKeyResponse_Closure)
+                 (const Novakms__V1__ExportKeyResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetImportRecipientRequest_Closure)
+                 (const Novakms__V1__GetImportRecipientRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetImportRecipientResponse_Closure)
+                 (const Novakms__V1__GetImportRecipientResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1951,6 +2128,10 @@ struct Novakms__V1__KeyService_Service
                      const Novakms__V1__VerifyMacRequest *input,
                      Novakms__V1__VerifyMacResponse_Closure closure,
                      void *closure_data);
+  void (*export_key)(Novakms__V1__KeyService_Service *service,
+                     const Novakms__V1__ExportKeyRequest *input,
+                     Novakms__V1__ExportKeyResponse_Closure closure,
+                     void *closure_data);
 };
 typedef void (*Novakms__V1__KeyService_ServiceDestroy)(Novakms__V1__KeyService_Service *);
 void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
@@ -1979,7 +2160,8 @@ void novakms__v1__key_service__init (Novakms__V1__KeyService_Service *service,
       function_prefix__ ## sign_schnorr,\
       function_prefix__ ## get_schnorr_key,\
       function_prefix__ ## compute_mac,\
-      function_prefix__ ## verify_mac  }
+      function_prefix__ ## verify_mac,\
+      function_prefix__ ## export_key  }
 void novakms__v1__key_service__create_key(ProtobufCService *service,
                                           const Novakms__V1__CreateKeyRequest *input,
                                           Novakms__V1__CreateKeyResponse_Closure closure,
@@ -2064,6 +2246,10 @@ void novakms__v1__key_service__verify_mac(ProtobufCService *service,
                                           const Novakms__V1__VerifyMacRequest *input,
                                           Novakms__V1__VerifyMacResponse_Closure closure,
                                           void *closure_data);
+void novakms__v1__key_service__export_key(ProtobufCService *service,
+                                          const Novakms__V1__ExportKeyRequest *input,
+                                          Novakms__V1__ExportKeyResponse_Closure closure,
+                                          void *closure_data);
 typedef struct Novakms__V1__PublicKeyService_Service Novakms__V1__PublicKeyService_Service;
 struct Novakms__V1__PublicKeyService_Service
 {
@@ -2072,6 +2258,10 @@ struct Novakms__V1__PublicKeyService_Service
                             const Novakms__V1__GetPublishedKeyRequest *input,
                             Novakms__V1__GetPublicKeyResponse_Closure closure,
                             void *closure_data);
+  void (*get_import_recipient)(Novakms__V1__PublicKeyService_Service *service,
+                               const Novakms__V1__GetImportRecipientRequest *input,
+                               Novakms__V1__GetImportRecipientResponse_Closure closure,
+                               void *closure_data);
 };
 typedef void (*Novakms__V1__PublicKeyService_ServiceDestroy)(Novakms__V1__PublicKeyService_Service *);
 void novakms__v1__public_key_service__init (Novakms__V1__PublicKeyService_Service *service,
@@ -2080,11 +2270,16 @@ void novakms__v1__public_key_service__init (Novakms__V1__PublicKeyService_Servic
     { &novakms__v1__public_key_service__descriptor, protobuf_c_service_invoke_internal, NULL }
 #define NOVAKMS__V1__PUBLIC_KEY_SERVICE__INIT(function_prefix__) \
     { NOVAKMS__V1__PUBLIC_KEY_SERVICE__BASE_INIT,\
-      function_prefix__ ## get_published_key  }
+      function_prefix__ ## get_published_key,\
+      function_prefix__ ## get_import_recipient  }
 void novakms__v1__public_key_service__get_published_key(ProtobufCService *service,
                                                         const Novakms__V1__GetPublishedKeyRequest *input,
                                                         Novakms__V1__GetPublicKeyResponse_Closure closure,
                                                         void *closure_data);
+void novakms__v1__public_key_service__get_import_recipient(ProtobufCService *service,
+                                                           const Novakms__V1__GetImportRecipientRequest *input,
+                                                           Novakms__V1__GetImportRecipientResponse_Closure closure,
+                                                           void *closure_data);
 
 /* --- descriptors --- */
 
@@ -2134,6 +2329,10 @@ extern const ProtobufCMessageDescriptor novakms__v1__list_secrets_request__descr
 extern const ProtobufCMessageDescriptor novakms__v1__list_secrets_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__prove_signer_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__prove_signer_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__export_key_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__export_key_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_import_recipient_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_import_recipient_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__key_service__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__public_key_service__descriptor;
 

@@ -142,9 +142,15 @@ typedef Novakms__V1__ComputeMacResponse KeyService_ComputeMac_Out;
 extern const struct method_row method_KeyService_VerifyMac;
 typedef Novakms__V1__VerifyMacRequest KeyService_VerifyMac_In;
 typedef Novakms__V1__VerifyMacResponse KeyService_VerifyMac_Out;
+extern const struct method_row method_KeyService_ExportKey;
+typedef Novakms__V1__ExportKeyRequest KeyService_ExportKey_In;
+typedef Novakms__V1__ExportKeyResponse KeyService_ExportKey_Out;
 extern const struct method_row method_PublicKeyService_GetPublishedKey;
 typedef Novakms__V1__GetPublishedKeyRequest PublicKeyService_GetPublishedKey_In;
 typedef Novakms__V1__GetPublicKeyResponse PublicKeyService_GetPublishedKey_Out;
+extern const struct method_row method_PublicKeyService_GetImportRecipient;
+typedef Novakms__V1__GetImportRecipientRequest PublicKeyService_GetImportRecipient_In;
+typedef Novakms__V1__GetImportRecipientResponse PublicKeyService_GetImportRecipient_Out;
 extern const struct method_row method_NodeService_GetStatus;
 typedef Novakms__V1__GetStatusRequest NodeService_GetStatus_In;
 typedef Novakms__V1__GetStatusResponse NodeService_GetStatus_Out;
@@ -282,7 +288,9 @@ extern const struct method_row method_Health_Watch;
     X(KeyService_GetSchnorrKey, &novakms__v1__key_service__descriptor) \
     X(KeyService_ComputeMac, &novakms__v1__key_service__descriptor) \
     X(KeyService_VerifyMac, &novakms__v1__key_service__descriptor) \
+    X(KeyService_ExportKey, &novakms__v1__key_service__descriptor) \
     X(PublicKeyService_GetPublishedKey, &novakms__v1__public_key_service__descriptor) \
+    X(PublicKeyService_GetImportRecipient, &novakms__v1__public_key_service__descriptor) \
     X(NodeService_GetStatus, &novakms__v1__node_service__descriptor) \
     X(NodeService_ListNodes, &novakms__v1__node_service__descriptor) \
     X(NodeService_GetAttestation, &novakms__v1__node_service__descriptor) \

@@ -97,6 +97,51 @@ void   novakms__v1__get_status_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__voter_report__init
+                     (Novakms__V1__VoterReport         *message)
+{
+  static const Novakms__V1__VoterReport init_value = NOVAKMS__V1__VOTER_REPORT__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__voter_report__get_packed_size
+                     (const Novakms__V1__VoterReport *message)
+{
+  assert(message->base.descriptor == &novakms__v1__voter_report__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__voter_report__pack
+                     (const Novakms__V1__VoterReport *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__voter_report__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__voter_report__pack_to_buffer
+                     (const Novakms__V1__VoterReport *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__voter_report__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VoterReport *
+       novakms__v1__voter_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VoterReport *)
+     protobuf_c_message_unpack (&novakms__v1__voter_report__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__voter_report__free_unpacked
+                     (Novakms__V1__VoterReport *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__voter_report__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__loss_report__init
                      (Novakms__V1__LossReport         *message)
 {
@@ -745,7 +790,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[27] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[28] =
 {
   {
     "serving",
@@ -1071,6 +1116,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "voter_report",
+    80,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, voter_report),
+    &novakms__v1__voter_report__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   24,   /* field[24] = app_registry */
@@ -1098,10 +1155,11 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   10,   /* field[10] = total_instances */
   3,   /* field[3] = uptime_ms */
   2,   /* field[2] = version */
+  27,   /* field[27] = voter_report */
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[8 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
@@ -1111,7 +1169,8 @@ static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[8
   { 50, 21 },
   { 60, 25 },
   { 70, 26 },
-  { 0, 27 }
+  { 80, 27 },
+  { 0, 28 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -1121,11 +1180,75 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  27,
+  28,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  8,  novakms__v1__get_status_response__number_ranges,
+  9,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__voter_report__field_descriptors[3] =
+{
+  {
+    "voters",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Novakms__V1__VoterReport, n_voters),
+    offsetof(Novakms__V1__VoterReport, voters),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_voting",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoterReport, is_voting),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reaches_all",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoterReport, reaches_all),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__voter_report__field_indices_by_name[] = {
+  1,   /* field[1] = is_voting */
+  2,   /* field[2] = reaches_all */
+  0,   /* field[0] = voters */
+};
+static const ProtobufCIntRange novakms__v1__voter_report__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__voter_report__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VoterReport",
+  "VoterReport",
+  "Novakms__V1__VoterReport",
+  "novakms.v1",
+  sizeof(Novakms__V1__VoterReport),
+  3,
+  novakms__v1__voter_report__field_descriptors,
+  novakms__v1__voter_report__field_indices_by_name,
+  1,  novakms__v1__voter_report__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__voter_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__loss_report__field_descriptors[1] =

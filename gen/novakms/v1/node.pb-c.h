@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Novakms__V1__GetStatusRequest Novakms__V1__GetStatusRequest;
 typedef struct Novakms__V1__GetStatusResponse Novakms__V1__GetStatusResponse;
+typedef struct Novakms__V1__VoterReport Novakms__V1__VoterReport;
 typedef struct Novakms__V1__LossReport Novakms__V1__LossReport;
 typedef struct Novakms__V1__Loss Novakms__V1__Loss;
 typedef struct Novakms__V1__ChainSource Novakms__V1__ChainSource;
@@ -152,10 +153,39 @@ struct  Novakms__V1__GetStatusResponse
    * Absent if the node does not serve, and up to release 0.5.0.
    */
   Novakms__V1__LossReport *loss_report;
+  /*
+   * Absent if the node does not serve or has no voter set, and up to release 0.5.0.
+   */
+  Novakms__V1__VoterReport *voter_report;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL, NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL, NULL, NULL }
+
+
+/*
+ * The node's view of the voter set. Unlike /status, the node's host cannot alter it.
+ */
+struct  Novakms__V1__VoterReport
+{
+  ProtobufCMessage base;
+  /*
+   * The wallet of each voter, 20 bytes.
+   */
+  size_t n_voters;
+  ProtobufCBinaryData *voters;
+  /*
+   * Whether this node is a voter, has the previous set's data, and reaches a majority.
+   */
+  protobuf_c_boolean is_voting;
+  /*
+   * Whether its latest pull from every other voter has succeeded.
+   */
+  protobuf_c_boolean reaches_all;
+};
+#define NOVAKMS__V1__VOTER_REPORT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__voter_report__descriptor) \
+    , 0,NULL, 0, 0 }
 
 
 /*
@@ -438,6 +468,25 @@ Novakms__V1__GetStatusResponse *
 void   novakms__v1__get_status_response__free_unpacked
                      (Novakms__V1__GetStatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__VoterReport methods */
+void   novakms__v1__voter_report__init
+                     (Novakms__V1__VoterReport         *message);
+size_t novakms__v1__voter_report__get_packed_size
+                     (const Novakms__V1__VoterReport   *message);
+size_t novakms__v1__voter_report__pack
+                     (const Novakms__V1__VoterReport   *message,
+                      uint8_t             *out);
+size_t novakms__v1__voter_report__pack_to_buffer
+                     (const Novakms__V1__VoterReport   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__VoterReport *
+       novakms__v1__voter_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__voter_report__free_unpacked
+                     (Novakms__V1__VoterReport *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__LossReport methods */
 void   novakms__v1__loss_report__init
                      (Novakms__V1__LossReport         *message);
@@ -712,6 +761,9 @@ typedef void (*Novakms__V1__GetStatusRequest_Closure)
 typedef void (*Novakms__V1__GetStatusResponse_Closure)
                  (const Novakms__V1__GetStatusResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__VoterReport_Closure)
+                 (const Novakms__V1__VoterReport *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__LossReport_Closure)
                  (const Novakms__V1__LossReport *message,
                   void *closure_data);
@@ -810,6 +862,7 @@ void novakms__v1__node_service__attest(ProtobufCService *service,
 
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__voter_report__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__loss_report__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__loss__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__chain_source__descriptor;

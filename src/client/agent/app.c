@@ -83,6 +83,13 @@ static void note_contradiction(struct agent_app *app, const struct keeper_note *
             "If the application is older than its file, make the file with novakmsctl app init "
             "--from",
             note->key->name);
+    } else if (!*is_warned && note->event == KEEPER_DAMAGED) {
+        LOG(ERROR, "agent.key", "%s", note->text);
+    } else if (!*is_warned && note->key->wrapped.len > 0) {
+        LOG(ERROR, "agent.key",
+            "%s exists with another type or generation than the application file declares. Restore "
+            "its former line, or import the key under a new name",
+            note->key->name);
     } else if (!*is_warned && note->event == KEEPER_EXISTING) {
         corrected = *note->record;
         corrected.is_per_user = note->key->is_per_user;
@@ -146,6 +153,11 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
     case KEEPER_CHECKED:
         warn_if_disabled(app, note->key);
         warn_if_behind(app, note);
+        if (!has_started(app) && note->key->wrapped.len > 0 && !file_of(app)->is_bound) {
+            LOG(WARN, "agent.key",
+                "%s: a development node uses a stand-in, which has another address",
+                note->key->name);
+        }
         app->has_conflict[note->key - file_of(app)->keys] = false;
         if (has_started(app)) {
             app->failure.text[0] = '\0'; /* A later outage is logged again. */
@@ -166,6 +178,7 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
     case KEEPER_CONFLICT:
     case KEEPER_SURVIVED:
     case KEEPER_EXISTING:
+    case KEEPER_DAMAGED:
         note_contradiction(app, note);
         break;
     }

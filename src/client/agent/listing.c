@@ -85,6 +85,7 @@ static void ask(uv_timer_t *timer) {
         return;
     }
     novakms__v1__list_keys_request__init(&listing->request);
+    listing->request.include_all = true;
     listing->request.after = listing->after;
     const struct agent_ask call = { .raw = { .service = &novakms__v1__key_service__descriptor,
                                              .method = "ListKeys",

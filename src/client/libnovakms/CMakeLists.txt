@@ -2,7 +2,7 @@ nova_module(libnovakms
   SOURCES client.c
           api/address.c api/defaults.c api/key_ops.c api/ops.c api/result.c api/statement.c
           app/app_file.c app/app_key.c app/app_notes.c app/app_statement.c app/connect.c app/guard.c app/keeper.c
-          app/loss.c app/users.c
+          app/imported.c app/loss.c app/users.c
           attest/attester.c attest/enclave.c attest/evidence.c
           call/call.c call/idempotency.c call/older.c call/order.c call/policy.c call/raw.c call/start.c
           connection/credential.c connection/dev.c connection/identity.c connection/members.c connection/pin.c
@@ -22,7 +22,7 @@ set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
 # The names after the marker NOVAKMS_N are new since release 0.N.0. A program that uses them refuses
 # to start with an older library.
-foreach(version 4 3)
+foreach(version 5 4 3)
   list(FIND names "# NOVAKMS_${version}" marker_idx)
   list(SUBLIST names ${marker_idx} -1 added)
   list(POP_FRONT added)
@@ -31,7 +31,8 @@ foreach(version 4 3)
 endforeach()
 list(JOIN names ";\n    " names)
 # These requests have two layouts, and so two symbol versions (abi/stubs_former.h).
-foreach(request derive rotate_key encrypt rewrap generate_data_key batch_cipher)
+foreach(request derive rotate_key encrypt rewrap generate_data_key batch_cipher
+    list_keys sign get_public_key sign_schnorr get_schnorr_key)
   set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
   list(TRANSFORM grown PREPEND novakms__v1__${request}_request__)
   list(JOIN grown ";\n    " grown_${request})
@@ -41,7 +42,9 @@ file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
 NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;
 NOVAKMS_3 {\n    @grown_encrypt@;\n    @grown_rewrap@;\n    @grown_generate_data_key@;\n    @grown_batch_cipher@;
     @added_3@;\n} NOVAKMS_2;
-NOVAKMS_4 {\n    @added_4@;\n} NOVAKMS_3;\n")
+NOVAKMS_4 {\n    @added_4@;\n} NOVAKMS_3;
+NOVAKMS_5 {\n    @grown_list_keys@;\n    @grown_sign@;\n    @grown_get_public_key@;\n    @grown_sign_schnorr@;
+    @grown_get_schnorr_key@;\n    @added_5@;\n} NOVAKMS_4;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.
@@ -54,7 +57,7 @@ target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
 
 add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>
-  abi/stubs_0_1.c abi/stubs_0_2.c abi/stubs_0_3.c)
+  abi/stubs_0_1.c abi/stubs_0_2.c abi/stubs_0_3.c abi/stubs_0_5.c)
 target_link_libraries(novakms PRIVATE libnovakms nova_warnings)
 target_link_options(novakms PRIVATE -Wl,--version-script=${map})
 if(NOVA_SANITIZE STREQUAL "")

@@ -256,6 +256,13 @@ struct novakms_verify_mac_args {
     uint32_t timeout_ms;
 };
 
+struct novakms_export_key_args {
+    const char *name;
+    uint32_t version;
+    const char *recipient; /* "age1..." */
+    uint32_t timeout_ms;
+};
+
 struct novakms_published_key_args {
     uint64_t app_id;
     const char *name;
@@ -369,10 +376,20 @@ NOVAKMS_API NOVAKMS_MUST_CHECK enum novakms_code
 novakms_verify_mac(struct novakms *client, const struct novakms_verify_mac_args *args,
                    struct novakms_result **out);
 
+/* ---- Export ---- */
+
+/* Returns in `bytes` the private key of a name under ".export/", as the age file of ExportKeyResponse in keys.proto.
+ * Sets public_key, key_type and key_version. The recipient gets the wallet for good, so authenticate it first.
+ * FAILED_PRECONDITION for any other key. UNIMPLEMENTED if all nodes are of release 0.5.0 or older. */
+NOVAKMS_API enum novakms_code novakms_export_key(struct novakms *client,
+                                                 const struct novakms_export_key_args *args,
+                                                 struct novakms_result **out);
+
 /* ---- Public keys ----
  *
  * Both calls set `statement`, and copy three of its fields to public_key, key_type and key_version.
- * They do not verify the statement, because the client has authenticated the node. */
+ * They do not verify the statement, because the client has authenticated the node. For an imported key, its
+ * signature is zero and never verifies. */
 
 /* Returns a public key of the caller's application. */
 NOVAKMS_API enum novakms_code novakms_get_public_key(struct novakms *client,
@@ -490,6 +507,9 @@ NOVAKMS_API uint64_t novakms_compute_mac_start(struct novakms *client,
                                                void *data, novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_verify_mac_start(struct novakms *client,
                                               const struct novakms_verify_mac_args *args,
+                                              void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_export_key_start(struct novakms *client,
+                                              const struct novakms_export_key_args *args,
                                               void *data, novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_get_public_key_start(struct novakms *client,
                                                   const struct novakms_key_version_args *args,

@@ -30,7 +30,7 @@ bool child_name_is_key(struct span name) {
             return false;
         }
     }
-    return named_key_is_name(parent);
+    return named_key_is_name(parent) && (name.len == parent.len || !named_key_is_imported(parent));
 }
 
 RC child_name_drop_selector(struct span name, struct writer *out) {

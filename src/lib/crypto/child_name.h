@@ -19,7 +19,7 @@
 struct span child_name_parent(struct span name);
 /* Returns true if the name has a #, whether or not it is valid. */
 bool child_name_has_context(struct span name);
-/* Returns true if name is the valid name of a key or of a child, without a selector. */
+/* Returns true if name is the valid name of a key or of a child, without a selector. An imported key has no children. */
 bool child_name_is_key(struct span name);
 /* Writes a request's name without its selector. TOO_BIG if that does not fit. */
 RC child_name_drop_selector(struct span name, struct writer *out);

@@ -12,6 +12,9 @@
 
 #define CONTEXT_BYTES 10
 #define SIGNER_NAME "statement-signer"
+/* No request can name either. */
+#define IMPORTER_NAME ".import"
+#define IMPORTER_TYPE NAMED_KEY_SIGNER
 
 _Static_assert(sizeof(((struct named_key *)NULL)->secret.ed25519) ==
                    crypto_sign_ed25519_SECRETKEYBYTES,
@@ -66,17 +69,23 @@ static RC expand(const uint8_t *material, struct named_key *key) {
     return ERR(CRYPTO);
 }
 
+/* Like expand, but wipes the key on error. */
+static RC fill(enum named_key_type type, const uint8_t *material, struct named_key *out) {
+    out->type = type;
+    const struct rc rc = expand(material, out);
+    if (rc.err != E_OK) {
+        named_key_close(out);
+    }
+    return rc;
+}
+
 static RC derive(const struct kdf_app *app, const struct named_key_id *id, struct named_key *out,
                  uint8_t *material) {
     struct rc rc = ERR(INVALID);
-    out->type = id->type;
     /* One P-256 candidate in 2^32 is out of range. Any other failure must not lead to another key. */
     for (uint32_t counter = 0; counter <= UINT8_MAX && rc.err == E_INVALID; counter++) {
         rc = derive_material(app, id, (uint8_t)counter, material);
-        rc = rc.err == E_OK ? expand(material, out) : ERR(CRYPTO);
-    }
-    if (rc.err != E_OK) {
-        named_key_close(out);
+        rc = rc.err == E_OK ? fill(id->type, material, out) : ERR(CRYPTO);
     }
     return rc;
 }
@@ -91,6 +100,8 @@ RC named_key_derive_bytes(const struct kdf_app *app, const struct named_key_id *
                           struct named_key *out, uint8_t bytes[static KDF_NAMED_KEY_BYTES]) {
     named_key_close(out);
     ENSURE(child_name_is_key(id->name) && named_key_is_type(id->type), INVALID);
+    ENSURE(!named_key_is_imported(id->name), INVALID);
+    ENSURE(named_key_prefix_problem(id->name, id->type, false) == NULL, INVALID);
     return derive(app, id, out, bytes);
 }
 
@@ -100,6 +111,22 @@ RC named_key_derive_signer(const struct kdf_app *app_zero, uint32_t generation,
     named_key_close(out);
     AUTO(material_close) struct material material = { 0 };
     return derive(app_zero, &id, out, material.bytes);
+}
+
+RC named_key_derive_importer(const struct kdf_app *app, uint32_t generation,
+                             struct named_key *out) {
+    const struct named_key_id id = { 0, SPAN_LIT(IMPORTER_NAME), IMPORTER_TYPE, generation, 1 };
+    AUTO(material_close) struct material material = { 0 };
+    named_key_close(out);
+    TRY(derive_material(app, &id, 0, material.bytes));
+    return fill(NAMED_KEY_AGE, material.bytes, out);
+}
+
+RC named_key_from_bytes(enum named_key_type type, const uint8_t bytes[static KDF_NAMED_KEY_BYTES],
+                        struct named_key *out) {
+    named_key_close(out);
+    ENSURE(named_key_can_sign(type), INVALID);
+    return fill(type, bytes, out);
 }
 
 void named_key_close(struct named_key *key) {

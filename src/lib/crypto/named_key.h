@@ -43,7 +43,7 @@ struct named_key {
 
 /* Derives the key and its public key, which takes about as long as a signature. `app` is the state of
  * id->app_id under the master secret of id->generation. *out is wiped on error. INVALID for an invalid
- * name or type; CRYPTO. */
+ * name or type, and for an imported key; CRYPTO. */
 RC named_key_derive(const struct kdf_app *app, const struct named_key_id *id,
                     struct named_key *out);
 /* Like named_key_derive, and also writes the key's 32 bytes, which the caller wipes, also on error. */
@@ -52,6 +52,12 @@ RC named_key_derive_bytes(const struct kdf_app *app, const struct named_key_id *
 /* Like named_key_derive, for the key that signs statements. `app_zero` is the state of app id 0. */
 RC named_key_derive_signer(const struct kdf_app *app_zero, uint32_t generation,
                            struct named_key *out);
+/* Like named_key_derive, for the age identity that opens an app's imported keys. */
+RC named_key_derive_importer(const struct kdf_app *app, uint32_t generation, struct named_key *out);
+/* Makes a signing key from its scalar or Ed25519 seed, which out->secret.bytes then holds. *out is wiped on error.
+ * INVALID for another type, or a scalar out of the curve's range; CRYPTO. */
+RC named_key_from_bytes(enum named_key_type type, const uint8_t bytes[static KDF_NAMED_KEY_BYTES],
+                        struct named_key *out);
 /* Wipes the key. Accepts a zeroed or closed key. */
 void named_key_close(struct named_key *key);
 

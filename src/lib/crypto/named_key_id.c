@@ -15,7 +15,7 @@ static const struct {
     [NAMED_KEY_HMAC_SHA256] = { "hmac-sha256", 0 },
 };
 
-bool named_key_is_name(struct span name) {
+bool named_key_is_plain_name(struct span name) {
     for (size_t i = 0; i < name.len; i++) {
         uint8_t c = name.ptr[i];
         bool is_word =
@@ -25,6 +25,38 @@ bool named_key_is_name(struct span name) {
         }
     }
     return name.len >= 1 && name.len <= NAMED_KEY_NAME_BYTES_MAX;
+}
+
+bool named_key_is_exportable(struct span name) {
+    return span_has_prefix(name, SPAN_LIT(NAMED_KEY_EXPORT_PREFIX));
+}
+
+bool named_key_is_imported(struct span name) {
+    return span_has_prefix(name, SPAN_LIT(NAMED_KEY_IMPORT_PREFIX));
+}
+
+bool named_key_has_prefix(struct span name) {
+    return named_key_is_exportable(name) || named_key_is_imported(name);
+}
+
+bool named_key_is_name(struct span name) {
+    const size_t len = strlen(NAMED_KEY_EXPORT_PREFIX); /* The other prefix is as long. */
+    return name.len <= NAMED_KEY_NAME_BYTES_MAX &&
+           named_key_is_plain_name(
+               named_key_has_prefix(name) ? (struct span){ name.ptr + len, name.len - len } : name);
+}
+
+bool named_key_can_sign(enum named_key_type type) {
+    return type == NAMED_KEY_SECP256K1 || type == NAMED_KEY_ED25519 || type == NAMED_KEY_P256;
+}
+
+const char *named_key_prefix_problem(struct span name, enum named_key_type type, bool is_public) {
+    if (named_key_has_prefix(name) && !named_key_can_sign(type)) {
+        return "a key under .export/ or .import/ must have the type secp256k1, ed25519 or p256";
+    }
+    return is_public && named_key_is_imported(name)
+               ? "an imported key cannot be public, because it has no statement"
+               : NULL;
 }
 
 bool named_key_is_type(int64_t number) {

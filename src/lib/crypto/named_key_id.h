@@ -15,6 +15,10 @@
 #define NAMED_KEY_MAC_FORMAT 1
 #define NAMED_KEY_TAG_BYTES 32u
 #define NAMED_KEY_MAC_BYTES (5u + NAMED_KEY_TAG_BYTES)
+/* A key's name says whether the key can leave a node, or comes from outside. The name enters the derivation, and
+ * releases up to 0.5.0 refuse a leading dot, so no key can gain either property later. */
+#define NAMED_KEY_EXPORT_PREFIX ".export/"
+#define NAMED_KEY_IMPORT_PREFIX ".import/"
 /* For messages. */
 #define NAMED_KEY_NAME_RULE \
     "1 to 128 characters from A-Z a-z 0-9 . _ - / that start with a letter, a digit or _"
@@ -39,8 +43,18 @@ struct named_key_id {
     uint32_t version;
 };
 
-/* Returns true if name follows NAMED_KEY_NAME_RULE. The names of secrets follow it too. */
+/* Returns true if name follows NAMED_KEY_NAME_RULE, as the name of a secret must. */
+bool named_key_is_plain_name(struct span name);
+/* Returns true for a plain name after at most one prefix, with at most NAMED_KEY_NAME_BYTES_MAX in total. */
 bool named_key_is_name(struct span name);
+/* These look only at the prefix, so the name may have a selector and a context, or be invalid. */
+bool named_key_is_exportable(struct span name);
+bool named_key_is_imported(struct span name);
+bool named_key_has_prefix(struct span name);
+/* Returns true for the types that sign, which are the only ones for a name with a prefix. */
+bool named_key_can_sign(enum named_key_type type);
+/* Returns NULL, or a static text that says why the name's prefix excludes that type or visibility. */
+const char *named_key_prefix_problem(struct span name, enum named_key_type type, bool is_public);
 /* Returns true if number is the type of an application's key. */
 bool named_key_is_type(int64_t number);
 /* Returns the type's name as statements spell it, or "unknown" unless named_key_is_type. */

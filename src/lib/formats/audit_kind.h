@@ -46,6 +46,7 @@ enum audit_lane { AUDIT_LANE_MAP(AUDIT_LANE_ENUM) AUDIT_LANE_COUNT };
     X(KEY_ROTATED, "key.rotated", CHANGES, false)                  \
     X(KEY_DISABLED, "key.disabled", CHANGES, false)                \
     X(KEY_ENABLED, "key.enabled", CHANGES, false)                  \
+    X(KEY_EXPORTED, "key.exported", CHANGES, false)                \
     X(SECRET_SET, "secret.set", CHANGES, false)                    \
     X(SECRET_DELETED, "secret.deleted", CHANGES, false)            \
     X(SECRET_READ, "secret.read", USAGE, true)                     \

@@ -86,7 +86,7 @@ static RC read_name(struct env_file *file, struct span *out, const char **why) {
     if (peek(file) != '=') {
         return REFUSE(why, "is not NAME=VALUE; a value of several lines needs quotes");
     }
-    if (!named_key_is_name(*out)) {
+    if (!named_key_is_plain_name(*out)) {
         return REFUSE(why, "has an invalid name; use A-Z a-z 0-9 and _");
     }
     skip(file, 1);

@@ -44,7 +44,7 @@ static RC check_names(struct span names, size_t count_max, struct status *why) {
     }
     for (bool has_more = true; has_more;) {
         has_more = cut_name(&names, &name);
-        if (!named_key_is_name(name)) {
+        if (!named_key_is_plain_name(name)) { /* Only secrets come in lists. */
             return FAIL(why, INVALID, "names: each must have " NAMED_KEY_NAME_RULE);
         }
     }

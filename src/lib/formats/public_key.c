@@ -158,16 +158,45 @@ void public_key_proof_digest(struct span spki, uint8_t out[static PUBLIC_KEY_DIG
     write_digest(WORDS(domain), WORDS(message), out);
 }
 
-void public_key_digest(const struct public_key_statement *statement,
-                       uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
+static void write_cluster_digest(uint64_t chain_id, const struct wallet *kms_registry,
+                                 struct span message, uint8_t *out) {
     const struct word domain[] = {
         hash_of(SPAN_LIT("EIP712Domain(string name,string version,uint256 chainId,"
                          "address verifyingContract)")),
         hash_of(SPAN_LIT("Nova KMS")),
         hash_of(SPAN_LIT("1")),
-        word_of_number(statement->chain_id),
-        word_of_wallet(&statement->kms_registry),
+        word_of_number(chain_id),
+        word_of_wallet(kms_registry),
     };
+    write_digest(WORDS(domain), message, out);
+}
+
+void public_key_recipient_digest(const struct public_key_recipient *recipient,
+                                 uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
+    const struct word message[] = {
+        hash_of(SPAN_LIT("ImportRecipient(uint32 generation,uint64 appId,bytes recipient)")),
+        word_of_number(recipient->generation),
+        word_of_number(recipient->app_id),
+        hash_of((struct span){ recipient->key.key, AGE_KEY_BYTES }),
+    };
+    write_cluster_digest(recipient->chain_id, &recipient->kms_registry, WORDS(message), out);
+}
+
+RC public_key_verify_recipient(const struct public_key_recipient *recipient, struct span signature,
+                               const struct wallet *signer) {
+    uint8_t digest[PUBLIC_KEY_DIGEST_BYTES];
+    struct eth_signature copy = { 0 };
+    struct wallet found = { 0 };
+    ENSURE(signature.len == sizeof(copy.bytes), BAD_AUTH);
+    memcpy(copy.bytes, signature.ptr, signature.len);
+    public_key_recipient_digest(recipient, digest);
+    ENSURE(eth_recover_hash(digest, &copy, &found).err == E_OK && wallet_equal(&found, signer),
+           BAD_AUTH);
+    return OK;
+}
+
+void public_key_digest(const struct public_key_statement *statement,
+                       uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
     const struct word message[] = {
         hash_of(SPAN_LIT("PublicKey(uint32 generation,uint64 appId,string name,string keyType,"
                          "uint32 version,bytes publicKey)")),
@@ -178,7 +207,7 @@ void public_key_digest(const struct public_key_statement *statement,
         word_of_number(statement->version),
         hash_of(public_key_of(statement)),
     };
-    write_digest(WORDS(domain), WORDS(message), out);
+    write_cluster_digest(statement->chain_id, &statement->kms_registry, WORDS(message), out);
 }
 
 RC public_key_verify(const struct public_key_statement *statement,

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "base/status.h"
+#include "crypto/age.h"
 #include "crypto/child_name.h"
 #include "crypto/eth.h"
 #include "crypto/named_key_id.h"
@@ -71,6 +72,24 @@ struct named_key; /* crypto/named_key.h */
 RC public_key_sign(struct public_key_statement *statement, const struct named_key *signer);
 /* Signs the digest of public_key_proof_digest with such a key. CRYPTO. */
 RC public_key_prove(struct span spki, const struct named_key *signer, struct eth_signature *out);
+
+/* The statement that an age recipient is an app's import identity. It has an EIP-712 type of its own, so the
+ * statement of a key that the application can use never passes for it. */
+struct public_key_recipient {
+    uint64_t chain_id;
+    struct wallet kms_registry;
+    uint64_t app_id;
+    uint32_t generation;
+    struct age_recipient key;
+};
+void public_key_recipient_digest(const struct public_key_recipient *recipient,
+                                 uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]);
+/* Signs that digest with the key from named_key_derive_signer. CRYPTO. */
+RC public_key_sign_recipient(const struct public_key_recipient *recipient,
+                             const struct named_key *signer, struct eth_signature *out);
+/* BAD_AUTH unless the signer has signed it. A verifier takes only recipient->key from a node. */
+RC public_key_verify_recipient(const struct public_key_recipient *recipient, struct span signature,
+                               const struct wallet *signer);
 
 /* What a verifier knows in advance. It never takes these from the statement. */
 struct public_key_expected {

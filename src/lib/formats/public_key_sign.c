@@ -26,3 +26,10 @@ RC public_key_prove(struct span spki, const struct named_key *signer, struct eth
     public_key_proof_digest(spki, digest);
     return sign(digest, signer, out);
 }
+
+RC public_key_sign_recipient(const struct public_key_recipient *recipient,
+                             const struct named_key *signer, struct eth_signature *out) {
+    uint8_t digest[PUBLIC_KEY_DIGEST_BYTES];
+    public_key_recipient_digest(recipient, digest);
+    return sign(digest, signer, out);
+}

@@ -54,3 +54,9 @@ bool released_refuses_key_type(const struct status *status) {
            (strstr(status->text, "type: is 6; it must be") != NULL ||
             strstr(status->text, "type: is 6, which is not") != NULL);
 }
+
+bool released_refuses_key_prefix(const struct status *status) {
+    return released_refuses_key_name(status) ||
+           (status->code == STATUS_INVALID_ARGUMENT &&
+            strstr(status->text, "name: a child key is NAME") != NULL);
+}

@@ -16,3 +16,6 @@ bool released_refuses_key_name(const struct status *status);
 /* Returns true if a release up to 0.3.0 refused to create an hmac-sha256 key, or if a node cannot read a key's
  * record because a later release wrote it. */
 bool released_refuses_key_type(const struct status *status);
+/* Returns true if a release up to 0.5.0 refused the name of a key or child. Later nodes never say this about a key
+ * under .export/ or .import/. */
+bool released_refuses_key_prefix(const struct status *status);

@@ -51,7 +51,7 @@ struct dispatch_record_call {
 };
 
 bool dispatch_check_name(const char *field, struct span name, struct status *why) {
-    if (named_key_is_name(name)) {
+    if (named_key_is_plain_name(name)) {
         return true;
     }
     status_set(why, STATUS_INVALID_ARGUMENT, "%s: must have " NAMED_KEY_NAME_RULE, field);
@@ -249,8 +249,7 @@ enum dispatch_outcome dispatch_record_list(struct dispatch_worker *worker,
                    DISPATCH_LIST_LIMIT_MAX, DISPATCH_LIST_LIMIT_DEFAULT);
         return DISPATCH_FAILED;
     }
-    if ((after->name.len > 0 && !dispatch_check_name("after", after->name, &call->why)) ||
-        !check_call(worker, call)) {
+    if (!check_call(worker, call)) {
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(confirm(worker, call));

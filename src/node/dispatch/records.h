@@ -20,7 +20,7 @@ struct dispatch_record_id {
     struct span name; /* At most NAMED_KEY_NAME_BYTES_MAX bytes. */
 };
 
-/* Returns true if the name follows the rule of keys.proto. Otherwise sets *why, which names `field`. */
+/* Returns true if the name is valid and has no prefix. Otherwise sets *why, which names `field`. */
 bool dispatch_check_name(const char *field, struct span name, struct status *why);
 
 /* Reads a record. A missing record is no failure: out->is_found is then false. With is_fresh, and for a
@@ -41,7 +41,7 @@ struct dispatch_record_page {
     bool has_more; /* A page also ends early once its values exceed 1 MiB. It is then not empty. */
 };
 /* Lists the records of after->kind whose names sort after after->name, which may be empty. The list is
- * fresh, and leaves out records that expire. `limit` and the name come from the request:
+ * fresh, and leaves out records that expire. The caller checks the name. `limit` comes from the request:
  * INVALID_ARGUMENT as ListKeysRequest describes. */
 enum dispatch_outcome dispatch_record_list(struct dispatch_worker *worker,
                                            struct dispatch_call *call,

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "base/siphash.h"
+#include "crypto/sha256.h"
+#include "formats/wrapped_key.h"
 
 #define WAY_COUNT 4u
 
@@ -14,6 +16,7 @@ struct entry {
     uint64_t used_at; /* The value of use_count; 0 if the entry is free. */
     struct named_key_id id;
     uint8_t name[NAMED_KEY_NAME_BYTES_MAX];
+    uint8_t wrapped_hash[SHA256_BYTES]; /* Zero for a derived key. */
     struct keys_named_key value;
 };
 
@@ -67,20 +70,25 @@ void keys_named_forget(struct keys_named *keys) {
     secret_close(&keys->memory);
 }
 
-static bool holds(const struct entry *entry, const struct named_key_id *id) {
+static bool holds(const struct entry *entry, const struct named_key_id *id,
+                  const uint8_t *wrapped_hash) {
     return entry->used_at != 0 && entry->id.app_id == id->app_id &&
            entry->id.version == id->version && entry->id.generation == id->generation &&
-           entry->id.type == id->type && span_equal(entry->id.name, id->name);
+           entry->id.type == id->type && span_equal(entry->id.name, id->name) &&
+           span_equal((struct span){ entry->wrapped_hash, SHA256_BYTES },
+                      (struct span){ wrapped_hash, SHA256_BYTES });
 }
 
-static RC fill(struct keys_named *keys, struct entry *entry, const struct named_key_id *id) {
+static RC fill(struct keys_named *keys, struct entry *entry, const struct named_key_id *id,
+               struct span wrapped) {
     const struct kdf_app *app = NULL;
     TRY(keys_apps_derive(keys->apps, id->app_id, id->generation, &app));
     secret_wipe(entry, sizeof(*entry));
     TRY(span_copy(id->name, entry->name, sizeof(entry->name)));
     entry->id = *id;
     entry->id.name.ptr = entry->name;
-    return named_key_derive(app, id, &entry->value.key);
+    return wrapped.len > 0 ? wrapped_key_open(app, id, wrapped, &entry->value.key)
+                           : named_key_derive(app, id, &entry->value.key);
 }
 
 static RC derive_child(struct keys_named *keys, const struct named_key_id *id,
@@ -93,6 +101,13 @@ static RC derive_child(struct keys_named *keys, const struct named_key_id *id,
 
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out) {
+    return keys_named_unwrap(keys, id, SPAN_EMPTY, out);
+}
+
+RC keys_named_unwrap(struct keys_named *keys, const struct named_key_id *id, struct span wrapped,
+                     struct keys_named_key **out) {
+    uint8_t wrapped_hash[SHA256_BYTES] = { 0 };
+    TRY(wrapped.len > 0 ? sha256(wrapped, wrapped_hash) : OK);
     struct locked *locked = use_memory(keys);
     ENSURE(locked != NULL, NOMEM);
     if (child_name_has_context(id->name)) {
@@ -104,11 +119,12 @@ RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
     struct entry *entry = &set[0];
     bool is_cached = false;
     for (size_t i = 0; i < WAY_COUNT && !is_cached; i++) {
-        is_cached = holds(&set[i], id);
+        is_cached = holds(&set[i], id, wrapped_hash);
         entry = is_cached || set[i].used_at < entry->used_at ? &set[i] : entry;
     }
     if (!is_cached) {
-        TRY(fill(keys, entry, id));
+        TRY(fill(keys, entry, id, wrapped));
+        memcpy(entry->wrapped_hash, wrapped_hash, sizeof(wrapped_hash));
     }
     entry->used_at = ++keys->use_count;
     *out = &entry->value;

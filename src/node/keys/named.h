@@ -27,6 +27,10 @@ void keys_named_close(struct keys_named **keys);
  * node has no master secret of that generation. NOMEM. Also the errors of keys_apps_get and named_key_derive. */
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out);
+/* Like keys_named_get, for an imported key. It is cached under the hash of its file, so a call without that file never
+ * reaches it. Also the errors of wrapped_key_open. */
+RC keys_named_unwrap(struct keys_named *keys, const struct named_key_id *id, struct span wrapped,
+                     struct keys_named_key **out);
 /* Returns the key that signs a generation's statements, borrowed until the next call of this function. Has
  * the errors of keys_named_get. */
 RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out);

@@ -212,6 +212,18 @@ static ProtobufCMessage *build_verify_mac(struct arena *arena, const void *in, c
     return &m->base;
 }
 
+static ProtobufCMessage *build_export_key(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_export_key_args *args = in;
+    Novakms__V1__ExportKeyRequest *m = make(arena, &novakms__v1__export_key_request__descriptor);
+    if (m == NULL || !copy_text(arena, &m->name, args->name) ||
+        !copy_text(arena, &m->recipient, args->recipient)) {
+        return NULL;
+    }
+    m->version = args->version;
+    return &m->base;
+}
+
 static ProtobufCMessage *build_public_key(struct arena *arena, const void *in, const char **why) {
     (void)why;
     const struct novakms_key_version_args *args = in;
@@ -507,6 +519,18 @@ static bool read_verify_mac(struct client_result *r, const ProtobufCMessage *in,
     return r->public.key_version != 0 || reject(r, "the node's response lacks the MAC's version");
 }
 
+static bool read_export_key(struct client_result *r, const ProtobufCMessage *in,
+                            struct novakms_stamp *highest) {
+    (void)highest;
+    const Novakms__V1__ExportKeyResponse *m = (const Novakms__V1__ExportKeyResponse *)in;
+    if (m->age_file.len == 0) {
+        return reject(r, "the node's response lacks the exported key");
+    }
+    r->public.key_version = m->version;
+    r->public.key_type = (uint32_t)m->type;
+    return take(r, &r->public.bytes, m->age_file) && take(r, &r->public.public_key, m->public_key);
+}
+
 /* Ignores pem, jwk and address, which are not signed. */
 static bool read_public_key(struct client_result *r, const ProtobufCMessage *in,
                             struct novakms_stamp *highest) {
@@ -571,6 +595,7 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
     X(get_schnorr_key, "GetSchnorrKey", APP, schnorr_key, build_schnorr_key, read_schnorr_key) \
     X(compute_mac, "ComputeMac", APP, compute_mac, build_compute_mac, read_compute_mac) \
     X(verify_mac, "VerifyMac", APP, verify_mac, build_verify_mac, read_verify_mac) \
+    X(export_key, "ExportKey", APP, export_key, build_export_key, read_export_key) \
     X(get_public_key, "GetPublicKey", APP, key_version, build_public_key, read_public_key) \
     X(get_published_key, "GetPublishedKey", ANONYMOUS, published_key, build_published_key, read_public_key) \
     X(get_secret, "GetSecret", APP, name, build_get_secret, read_get_secret) \

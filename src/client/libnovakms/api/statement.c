@@ -107,6 +107,10 @@ enum novakms_code novakms_statement_read(struct novakms_span json,
 
 static RC format_json(const struct public_key_statement *statement, char *text,
                       struct status *why) {
+    if (named_key_is_imported(span_str(statement->name))) {
+        return refuse(why, STATUS_FAILED_PRECONDITION,
+                      "An imported key has no statement; ask for its address, PEM or JWK.");
+    }
     json_auto_t *object = public_key_to_json(statement);
     const size_t len =
         object == NULL ? 0 : json_dumpb(object, text, NOVAKMS_STATEMENT_TEXT_BYTES, JSON_COMPACT);

@@ -267,6 +267,13 @@ static RC check_keys(struct app_file *file, struct status *why) {
             return FAIL(why, MALFORMED, "line %zu repeats the key of line %zu", key->line,
                         key[-1].line);
         }
+        if (named_key_is_imported(span_str(key->name)) && key->current_version != 0 &&
+            (key->wrapped.len == 0 || !file->is_bound)) {
+            return FAIL(why, MALFORMED,
+                        "line %zu: only novakmsctl app key import adds a key under .import/, to a "
+                        "file that names its cluster",
+                        key->line);
+        }
         if (key->has_generations != file->is_bound) {
             return FAIL(why, MALFORMED, "line %zu: %s", key->line,
                         file->is_bound ? "the key was added before the file had a cluster. Remove "

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 
 #define VERSIONS_RULE                                                                   \
@@ -132,6 +133,38 @@ static bool has_odd_character(struct span text) {
     return i < text.len;
 }
 
+struct span app_key_public(const struct app_key *key) {
+    return (struct span){ key->public_key,
+                          key->wrapped.len > 0 ? named_key_public_len(key->type) : 0 };
+}
+
+const char *app_key_problem(const struct app_key *key) {
+    const struct span name = span_str(key->name);
+    if (named_key_is_imported(name) && (key->is_per_user || key->newest_version > 1)) {
+        return "an imported key is a single key, without users or further versions";
+    }
+    if (!named_key_is_imported(name) && key->wrapped.len > 0) {
+        return "only a key under .import/ has public-key and wrapped";
+    }
+    return named_key_prefix_problem(name, key->type, key->is_public);
+}
+
+/* Reads the words public-key=HEX and wrapped=BASE64. */
+static const char *read_import(struct span public_key, struct span wrapped, struct app_key *key) {
+    struct writer w = { key->wrapped.bytes, 0, sizeof(key->wrapped.bytes) };
+    const char *why = "";
+    bool has_value = false;
+    (void)cut(&public_key, '=', &has_value);
+    if (key->wrapped.len > 0 || !text_is(cut(&wrapped, '=', &has_value), "wrapped") ||
+        hex_decode(public_key, key->public_key, named_key_public_len(key->type)).err != E_OK ||
+        text_read_base64(wrapped, &w, &why).err != E_OK || w.len == 0) {
+        return "an imported key has public-key=HEX and then wrapped=BASE64, once; restore the line "
+               "that novakmsctl app key import wrote";
+    }
+    key->wrapped.len = w.len;
+    return NULL;
+}
+
 static const char *read_key(struct span text, struct app_key *key) {
     const struct span name = next_word(&text);
     if (!named_key_is_name(name)) {
@@ -142,7 +175,9 @@ static const char *read_key(struct span text, struct app_key *key) {
         return "a key's name must be followed by its type: " NAMED_KEY_TYPE_NAMES;
     }
     for (struct span word = next_word(&text); word.len > 0; word = next_word(&text)) {
-        const char *problem = read_attribute(word, key);
+        const char *problem = span_has_prefix(word, SPAN_LIT("public-key="))
+                                  ? read_import(word, next_word(&text), key)
+                                  : read_attribute(word, key);
         if (problem != NULL) {
             return problem;
         }
@@ -154,7 +189,7 @@ static const char *read_key(struct span text, struct app_key *key) {
                                       ? key->retired_version == key->newest_version
                                       : key->current_version > key->retired_version &&
                                             key->current_version <= key->newest_version;
-    return is_current_valid ? NULL
+    return is_current_valid ? app_key_problem(key)
                             : "current must be one of the key's versions that is not retired";
 }
 
@@ -207,6 +242,15 @@ const char *app_key_format(const struct app_key *key, char text[static APP_KEY_L
     }
     if (key->retired_version != 0) {
         put_range(&w, " retired=", 1, key->retired_version);
+    }
+    if (key->wrapped.len > 0) {
+        char encoded[BASE64_TEXT_BYTES(WRAPPED_KEY_BYTES_MAX)];
+        hex_encode(app_key_public(key), encoded);
+        put_text(&w, " public-key=0x");
+        put_text(&w, encoded);
+        base64_encode((struct span){ key->wrapped.bytes, key->wrapped.len }, encoded);
+        put_text(&w, " wrapped=");
+        put_text(&w, encoded);
     }
     put_text(&w, "'");
     text[w.len] = '\0';

@@ -9,10 +9,11 @@
 #include "base/status.h"
 #include "crypto/generation.h"
 #include "crypto/named_key_id.h"
+#include "formats/wrapped_key.h"
 #include "novakms/v1/keys.pb-c.h"
 
 #define APP_RUN_COUNT_MAX (GENERATION_MAX + 1u)
-/* Holds the line of any key, and a NUL. */
+/* Holds the line of any key, and a NUL. An imported key has one run, which leaves room for its attributes. */
 #define APP_KEY_LINE_BYTES (256 + APP_RUN_COUNT_MAX * sizeof("65535-65535@128"))
 
 /* The versions from first_version up to the next run have this generation. Both ascend from run to run. */
@@ -43,12 +44,19 @@ struct app_key {
     uint32_t retired_version; /* It and all older versions are retired. 0: none is. */
     size_t run_count;
     struct app_run runs[APP_RUN_COUNT_MAX];
+    /* Of an imported key. wrapped.len is 0 for any other, and in a listing. */
+    uint8_t public_key[NAMED_KEY_PUBLIC_BYTES_MAX];
+    struct wrapped_key wrapped;
     size_t line; /* In its file. */
     struct app_note note;
 };
 
 /* Parses the value of a line. MALFORMED; *why then says what is wrong, and quotes nothing. */
 RC app_key_parse(struct span text, struct app_key *out, struct status *why);
+/* Returns NULL, or a static text that says why the key's name excludes its type, versions or attributes. */
+const char *app_key_problem(const struct app_key *key);
+/* Returns an imported key's public key, borrowed. Empty if the key has no `wrapped`. */
+struct span app_key_public(const struct app_key *key);
 /* Writes the whole line, key='...', without a line end. Returns text. */
 const char *app_key_format(const struct app_key *key, char text[static APP_KEY_LINE_BYTES]);
 

@@ -36,7 +36,8 @@ bool app_statement_of_response(const Novakms__V1__GetPublicKeyResponse *m,
     if (m->kms_registry.len != NOVAKMS_WALLET_BYTES ||
         (is_long && !child_name_is_key(span_str(m->name))) || m->public_key.len == 0 ||
         m->public_key.len > NOVAKMS_PUBLIC_KEY_BYTES_MAX ||
-        m->signature.len != NOVAKMS_SIGNATURE_BYTES) {
+        m->signature.len !=
+            (named_key_is_imported(span_str(m->name)) ? 0 : NOVAKMS_SIGNATURE_BYTES)) {
         return false;
     }
     *s = (struct novakms_statement){ .chain_id = m->chain_id,
@@ -48,7 +49,9 @@ bool app_statement_of_response(const Novakms__V1__GetPublicKeyResponse *m,
     memcpy(s->kms_registry, m->kms_registry.data, sizeof(s->kms_registry));
     text_copy(is_long ? NOVAKMS_NAME_OMITTED : m->name, s->name, sizeof(s->name));
     memcpy(s->public_key, m->public_key.data, m->public_key.len);
-    memcpy(s->signature, m->signature.data, sizeof(s->signature));
+    if (m->signature.len > 0) {
+        memcpy(s->signature, m->signature.data, sizeof(s->signature));
+    }
     return true;
 }
 

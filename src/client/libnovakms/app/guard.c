@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "crypto/schnorr.h"
+#include "libnovakms/app/imported.h"
 #include "libnovakms/novakms.h"
 
 /* As the node does for an age file that names no version. */
@@ -137,6 +138,9 @@ static RC find_key(const struct guard *guard, struct guard_call *call, const cha
     TRY(guard_refuse_selector(name, why));
     if (!named_key_is_name(parent)) {
         return FAIL(why, INVALID, "name: must have " NAMED_KEY_NAME_RULE);
+    }
+    if (name[parent.len] != '\0' && named_key_is_imported(parent)) {
+        return FAIL(why, INVALID, "name: an imported key is a single key; pass no user");
     }
     if (name[parent.len] != '\0' && !child_name_is_key(span_str(name))) {
         return FAIL(why, INVALID, "name: a child key is " CHILD_NAME_RULE);
@@ -319,6 +323,19 @@ static RC bind_sign_schnorr(const struct guard *guard, struct guard_call *call,
 static RC bind_schnorr_key(const struct guard *guard, struct guard_call *call, struct status *why) {
     TRY(check_type(call, NAMED_KEY_SECP256K1, why));
     return use_named(guard, call, &call->bound.schnorr_key.version, why);
+}
+
+static RC bind_export(const struct guard *guard, struct guard_call *call, struct status *why) {
+    return use_named(guard, call, &call->bound.export_key.version, why);
+}
+
+/* Names with a prefix sort first. An application that declares one can parse them. */
+static RC bind_list(const struct guard *guard, struct guard_call *call, struct status *why) {
+    (void)why;
+    if (guard->file->key_count > 0 && named_key_has_prefix(span_str(guard->file->keys[0].name))) {
+        call->bound.list.include_all = true;
+    }
+    return OK;
 }
 
 static RC bind_compute_mac(const struct guard *guard, struct guard_call *call, struct status *why) {
@@ -519,6 +536,12 @@ static bool check_sign(const struct guard *guard, struct guard_call *call, void 
            (enum named_key_type)signature->type == call->key->type;
 }
 
+static bool check_export(const struct guard *guard, struct guard_call *call, void *response) {
+    (void)guard;
+    const Novakms__V1__ExportKeyResponse *key = response;
+    return key->version == call->version && (enum named_key_type)key->type == call->key->type;
+}
+
 static bool check_public_key(const struct guard *guard, struct guard_call *call, void *response) {
     const Novakms__V1__GetPublicKeyResponse *statement = response;
     return statement->version == call->version &&
@@ -608,9 +631,10 @@ static const struct guard_method methods[] = {
     { "BatchEncrypt", bind_batch_encrypt, check_items },
     { "BatchDecrypt", bind_batch_decrypt, check_items },
     { "BatchRewrap", bind_batch_rewrap, check_items },
+    { "ExportKey", bind_export, check_export },
     { "CreateKey", bind_create, check_create },
     { "DescribeKey", NULL, check_describe },
-    { "ListKeys", NULL, check_list },
+    { "ListKeys", bind_list, check_list },
     { "RotateKey", bind_rotate, NULL },
     { "DisableKey", bind_disable, check_disable },
     { "GetSecret", NULL, NULL },
@@ -630,13 +654,15 @@ RC guard_bind(const struct guard *guard, struct guard_call *call, struct status 
     call->has_met_disable = false;
     const char *name = guard_name_of(call->given);
     TRY(name == NULL ? OK : find_key(guard, call, name, why));
+    imported_attach(guard->file, call->key, &call->bound.base);
     return call->row->bind == NULL ? OK : call->row->bind(guard, call, why);
 }
 
 RC guard_check(const struct guard *guard, struct guard_call *call, ProtobufCMessage *response,
                struct status *why) {
     call->has_met_disable = false;
-    if (call->row->check != NULL && !call->row->check(guard, call, response)) {
+    if (!imported_matches(guard->file, call->key, response) ||
+        (call->row->check != NULL && !call->row->check(guard, call, response))) {
         return REFUSE(why, INTERNAL,
                       "the node has responded with another key than the application file names");
     }

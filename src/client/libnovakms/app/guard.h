@@ -65,6 +65,7 @@ struct guard_call {
         Novakms__V1__GetSchnorrKeyRequest schnorr_key;
         Novakms__V1__ComputeMacRequest compute_mac;
         Novakms__V1__VerifyMacRequest verify_mac;
+        Novakms__V1__ExportKeyRequest export_key;
         Novakms__V1__GetSecretRequest secret;
         Novakms__V1__ListSecretsRequest secrets;
     } bound;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks one key at a time, with one call at a time (keeper.h). A check reads the record, and then takes the steps
- * that it lacks: CREATE, VERIFY that a loss explains a contradiction, and ROTATE for each missing version. */
+ * that it lacks: CREATE, VERIFY that a loss explains a contradiction, and ROTATE for each missing version. It
+ * also VERIFYs an imported key before its first use. */
 #include "libnovakms/app/keeper.h"
 
 #include <inttypes.h>
@@ -8,6 +9,7 @@
 
 #include "base/clock.h"
 #include "libnovakms/app/app_notes.h"
+#include "libnovakms/app/imported.h"
 #include "libnovakms/call/raw.h"
 #include "libnovakms/client.h"
 
@@ -171,7 +173,7 @@ static const char *ask(struct keeper *k) {
         keeper_ask_creation(check->key, &check->request.create);
         return "CreateKey";
     case VERIFY:
-        return ask_verification(check, find_conflict(k));
+        return ask_verification(check, check->key->wrapped.len > 0 ? 1 : find_conflict(k));
     case ROTATE:
         return ask_rotation(check);
     case DESCRIBE:
@@ -194,6 +196,7 @@ static void take_step(struct keeper *k, enum step step) {
         .skips_hooks = true,
     };
     uint64_t id = 0;
+    imported_attach(k->cfg.guard.file, k->check.key, &k->check.request.base);
     if (client_start_request(k->client, &call, &id, k, result_cb).err != E_OK) {
         fail_check(k, &nomem);
     }
@@ -210,7 +213,9 @@ static void compare(struct keeper *k) {
     /* A record of another type is another key's. A selector reaches all versions without it. */
     const bool lacks_version = check->record.type == check->key->type &&
                                check->record.newest_version < check->key->newest_version;
-    if (!check->is_verified && find_conflict(k) != 0) {
+    const bool is_new_import =
+        check->key->wrapped.len > 0 && is_needed(k) && state_of(k, check->key)->passed_at_ms == 0;
+    if (!check->is_verified && (is_new_import || find_conflict(k) != 0)) {
         take_step(k, VERIFY);
     } else if (lacks_version && is_needed(k)) {
         take_step(k, ROTATE);
@@ -256,11 +261,27 @@ static void take_record(struct keeper *k, const Novakms__V1__KeyInfo *record) {
     compare(k);
 }
 
-static void take_verification(struct keeper *k, const struct status *outcome) {
+/* response is NULL after an error. */
+static void take_verification(struct keeper *k, const ProtobufCMessage *response,
+                              const struct status *outcome) {
+    const struct app_key *key = k->check.key;
     struct status why;
-    if (outcome->code == STATUS_OK) {
+    if (response != NULL ? !imported_matches(k->cfg.guard.file, key, response)
+                         : key->wrapped.len > 0 && outcome->code == STATUS_INVALID_ARGUMENT) {
+        status_set(&why, STATUS_FAILED_PRECONDITION,
+                   "the imported key %s %s. Restore line %zu of the application file from its "
+                   "history, or import the key again",
+                   key->name,
+                   response != NULL
+                       ? "has another public key than its line"
+                       : "is damaged, or belongs to another cluster, app, name, type or generation",
+                   key->line);
+        end_check(k, KEEPER_DAMAGED, &why);
+    } else if (outcome->code == STATUS_OK) {
         k->check.is_verified = true;
-        note(k, KEEPER_BYPASSED, "");
+        if (find_conflict(k) != 0) {
+            note(k, KEEPER_BYPASSED, "");
+        }
         compare(k);
     } else if (outcome->code == STATUS_NOT_FOUND) {
         status_set(&why, STATUS_FAILED_PRECONDITION,
@@ -322,7 +343,7 @@ static void result_cb(void *data, struct novakms_result *result) {
     if (k->client->is_closing) {
         k->check.key = NULL;
     } else if (k->check.step == VERIFY) {
-        take_verification(k, &outcome);
+        take_verification(k, client_answer(result), &outcome);
     } else if (result->code == NOVAKMS_OK) {
         take_response(k, client_answer(result));
     } else {

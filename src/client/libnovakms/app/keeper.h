@@ -15,6 +15,7 @@ enum keeper_event {
     KEEPER_CONFLICT, /* The record names another key, and the file's key was never used. */
     KEEPER_SURVIVED, /* A conflict with a record that has survived every loss. */
     KEEPER_EXISTING, /* A conflict in which the key was declared as new (app_key_replaces). */
+    KEEPER_DAMAGED,  /* An imported key does not open, or has another public key than the file. */
 };
 
 /* Borrowed during the callback. */

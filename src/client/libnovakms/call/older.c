@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recognizes nodes that have no child keys, no generations or no MAC keys. See older.h. */
+/* Recognizes nodes that have no child keys, generations, MAC keys or prefixes. See older.h. */
 #include "libnovakms/call/older.h"
 
 #include <string.h>
 
+#include "crypto/named_key_id.h"
 #include "novakms/v1/keys.pb-c.h"
 #include "wire/released.h"
 
@@ -19,16 +20,35 @@ static const ProtobufCMessageDescriptor *const requests[] = {
     &novakms__v1__get_published_key_request__descriptor,
 };
 
+/* Returns the value of a string or message field, or NULL. */
+static const void *field_of(const ProtobufCMessage *message, const char *name, ProtobufCType type) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
+    const void *value = NULL;
+    if (field != NULL && field->type == type && field->quantifier_offset == 0) {
+        memcpy(&value, (const uint8_t *)message + field->offset, sizeof(value));
+    }
+    return value;
+}
+
+static bool refuses_prefix(const ProtobufCMessage *request, const struct status *why) {
+    if (!released_refuses_key_prefix(why) ||
+        request->descriptor == &novakms__v1__get_secret_request__descriptor) {
+        return false;
+    }
+    /* An owner's request contains the application's. */
+    const ProtobufCMessage *inner = field_of(request, "request", PROTOBUF_C_TYPE_MESSAGE);
+    const char *name = field_of(inner != NULL ? inner : request, "name", PROTOBUF_C_TYPE_STRING);
+    return name != NULL && named_key_has_prefix(span_str(name));
+}
+
 static bool refuses_child(const ProtobufCMessage *request, const struct status *why) {
     if (!released_refuses_key_name(why)) {
         return false;
     }
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
         if (request->descriptor == requests[i]) {
-            const ProtobufCFieldDescriptor *field =
-                protobuf_c_message_descriptor_get_field_by_name(requests[i], "name");
-            const char *name = NULL;
-            memcpy(&name, (const uint8_t *)request + field->offset, sizeof(name));
+            const char *name = field_of(request, "name", PROTOBUF_C_TYPE_STRING);
             return name != NULL && strchr(name, '#') != NULL;
         }
     }
@@ -66,6 +86,9 @@ const char *client_older_lack(const ProtobufCMessage *request, const ProtobufCMe
     }
     if (released_refuses_key_type(why)) {
         return "the key's type is of a later release than the node";
+    }
+    if (refuses_prefix(request, why)) {
+        return "it has no keys under .export/ or .import/";
     }
     return refuses_child(request, why) ? "it has no child keys" : NULL;
 }

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "dispatch/audit_calls.h"
 #include "dispatch/checks.h"
+#include "formats/wrapped_key.h"
 #include "state/history.h"
 
 bool key_use_may_have_lost(const struct state_shared *shared, uint64_t now_unix_ms) {
@@ -33,9 +34,21 @@ static bool take_type(struct key_use *use, struct span *selector) {
     return true;
 }
 
-static enum dispatch_outcome fail_child_name(struct dispatch_call *call) {
-    status_set(&call->why, STATUS_INVALID_ARGUMENT, "name: a child key is " CHILD_NAME_RULE);
-    return DISPATCH_FAILED;
+/* Clients take the usual messages about a name with a prefix for those of an older node. */
+bool key_use_check_name(struct span name, struct status *why) {
+    if (child_name_is_key(name)) {
+        return true;
+    }
+    if (named_key_has_prefix(name)) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "name: a key's name must follow the prefix, with at most 128 bytes in total. "
+                   "Only a key under .export/ has children: " CHILD_NAME_RULE);
+    } else if (child_name_has_context(name)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "name: a child key is " CHILD_NAME_RULE);
+    } else {
+        return dispatch_check_name("name", name, why);
+    }
+    return false;
 }
 
 /* Joins the name and the context that surround a child's selector. */
@@ -46,7 +59,8 @@ static enum dispatch_outcome join_child(struct key_use *use) {
         return dispatch_fail_internal(use->call, ERR(NOMEM));
     }
     if (child_name_drop_selector(use->name, &name).err != E_OK) {
-        return fail_child_name(use->call);
+        (void)key_use_check_name(use->name, &use->call->why); /* It is too long. */
+        return DISPATCH_FAILED;
     }
     use->name = writer_span(&name);
     return DISPATCH_ANSWERED;
@@ -95,10 +109,7 @@ bool key_use_parse(struct span bytes, struct key_record *out, struct status *why
 enum dispatch_outcome key_use_find(struct key_use *use, bool is_fresh) {
     const struct dispatch_record_id id = { DISPATCH_RECORD_KEY, child_name_parent(use->name) };
     struct dispatch_value value = { 0 };
-    if (id.name.len < use->name.len && !child_name_is_key(use->name)) {
-        return fail_child_name(use->call);
-    }
-    if (!dispatch_check_name("name", id.name, &use->call->why)) {
+    if (!key_use_check_name(use->name, &use->call->why)) {
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(dispatch_record_read(use->worker, use->call, &id, is_fresh, &value));
@@ -119,6 +130,13 @@ enum dispatch_outcome key_use_read(struct key_use *use, bool is_fresh) {
         return DISPATCH_FAILED;
     }
     use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
+    if (use->is_retyped && named_key_has_prefix(use->name)) {
+        status_set(
+            &use->call->why, STATUS_NOT_FOUND,
+            "name: the key has the type %s, and a key under .export/ or .import/ has no other",
+            named_key_type_name(use->record.type));
+        return DISPATCH_FAILED;
+    }
     use->record.type = use->is_retyped ? use->type : use->record.type;
     return DISPATCH_ANSWERED;
 }
@@ -171,6 +189,11 @@ struct named_key_id key_use_id(const struct key_use *use, uint32_t version) {
 
 enum dispatch_outcome key_use_search(const struct key_use *use, struct span public_key,
                                      uint32_t lowest, struct named_key_id *id, bool *is_found) {
+    if (named_key_is_imported(use->name)) {
+        status_set(&use->call->why, STATUS_INVALID_ARGUMENT,
+                   "name: an imported key cannot be found by its public key; name its generation");
+        return DISPATCH_FAILED;
+    }
     for (*is_found = false;; id->generation--) {
         if (keys_apps_has_generation(use->worker->keys, id->generation)) {
             struct keys_named_key *key = NULL;
@@ -240,7 +263,7 @@ enum dispatch_outcome key_use_resolve(struct key_use *use, uint32_t version) {
 /* A selector reaches versions that the record lacks, but not the keys that later rotations will add: a compromised
  * instance could sign with them in advance. A caller who knows a public key shows that it has existed. */
 static bool check_reachable(const struct key_use *use, uint32_t version, struct status *why) {
-    if (!use->has_selector) {
+    if (!use->has_selector || (version > 1 && named_key_is_imported(use->name))) {
         return key_use_check_exists(&use->record, version, why);
     }
     const bool is_used = version <= use->record.newest_version;
@@ -313,13 +336,41 @@ static void audit_key(const struct key_use *use, const struct named_key_id *id) 
     dispatch_audit_count(use->worker, &event);
 }
 
+static RC get_key(const struct key_use *use, const struct named_key_id *id,
+                  struct keys_named_key **out) {
+#ifdef NOVA_KMS_STAND_INS
+    if (!use->worker->shared->is_on_chain &&
+        span_equal(use->wrapped, SPAN_LIT(WRAPPED_KEY_STAND_IN))) {
+        struct named_key_id stand_in = *id;
+        stand_in.name = (struct span){ id->name.ptr + 1, id->name.len - 1 };
+        stand_in.version = 0; /* No other key has it. */
+        return keys_named_get(use->worker->named, &stand_in, out);
+    }
+#endif
+    return keys_named_unwrap(use->worker->named, id, use->wrapped, out);
+}
+
 enum dispatch_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
                                      struct keys_named_key **out) {
     /* Checked first, because the node may begin to use the generation at any moment. */
     if (!dispatch_check_in_use(use->worker, id->generation, &use->call->why)) {
         return DISPATCH_FAILED;
     }
-    struct rc rc = keys_named_get(use->worker->named, id, out);
+    if (named_key_is_imported(id->name) != (use->wrapped.len > 0)) {
+        status_set(&use->call->why, STATUS_INVALID_ARGUMENT, "wrapped_key: %s",
+                   use->wrapped.len > 0 ? "is only for a name under .import/"
+                                        : "is required, because only the application file has an "
+                                          "imported key and its public key; use that file (--app)");
+        return DISPATCH_FAILED;
+    }
+    const struct rc rc =
+        use->wrapped.len > WRAPPED_KEY_BYTES_MAX ? ERR(BAD_AUTH) : get_key(use, id, out);
+    if (rc.err == E_BAD_AUTH) {
+        status_set(&use->call->why, STATUS_INVALID_ARGUMENT,
+                   "wrapped_key: is damaged, or belongs to another cluster, app, name, type or "
+                   "generation");
+        return DISPATCH_FAILED;
+    }
     if (rc.err != E_OK) {
         return dispatch_fail_internal(use->call, rc);
     }

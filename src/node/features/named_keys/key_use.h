@@ -16,6 +16,7 @@ struct key_use {
     struct dispatch_worker *worker;
     struct dispatch_call *call;
     struct span name; /* With a child's context. Borrowed from the request or the call's arena. */
+    struct span wrapped; /* The request's wrapped_key. */
     bool is_found;
     struct key_record record;
     /* From NAME@GENERATION or NAME@0xPUBLIC_KEY: the caller, not the record, selects the generation. */
@@ -40,6 +41,8 @@ enum dispatch_outcome key_use_resolve(struct key_use *use, uint32_t version);
 /* Returns true if the cluster has ever lost its data or a majority, so that records may lack versions. Takes
  * the store's lock. */
 bool key_use_may_have_lost(const struct state_shared *shared, uint64_t now_unix_ms);
+/* Returns true for the name of a key or child, without a selector. Otherwise INVALID_ARGUMENT. */
+bool key_use_check_name(struct span name, struct status *why);
 /* Parses a stored record. */
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why);
 /* Checks the name, and reads its record, or a child's parent's, as dispatch_record_read does. A missing key is no
@@ -66,7 +69,8 @@ struct named_key_id key_use_id(const struct key_use *use, uint32_t version);
  * may have been lost. 0 is the newest, or INVALID_ARGUMENT for a child. */
 enum dispatch_outcome key_use_select(struct key_use *use, uint32_t version,
                                      struct named_key_id *id);
-/* Sets *out to the material of a version, borrowed until the next call of this function. */
+/* Sets *out to the material of a version, borrowed until the next call of this function. An imported key comes
+ * from use->wrapped, which must be empty for any other. */
 enum dispatch_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
                                      struct keys_named_key **out);
 /* Returns true if a field has at most bytes_max bytes. Otherwise INVALID_ARGUMENT. */

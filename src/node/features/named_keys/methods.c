@@ -41,6 +41,8 @@ METHOD(KeyService_ComputeMac, APPLICATION, SERVING, FAILURES, RESUMABLE, named_k
        "compute_mac");
 METHOD(KeyService_VerifyMac, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_verify_mac,
        "verify_mac");
+METHOD(KeyService_ExportKey, APPLICATION, SERVING, FAILURES, RESUMABLE, named_keys_export_key,
+       "export_key");
 
 /* ---- Anybody ---- */
 
@@ -52,6 +54,15 @@ static RC name_app(struct method_call *m, const Novakms__V1__GetPublishedKeyRequ
 
 METHOD_CHECKED(PublicKeyService_GetPublishedKey, ANYBODY, SERVING, NOTHING, name_app, RESUMABLE,
                named_keys_get_published_key, "get_published_key",
+               .wrong_state = &dispatch_not_serving);
+
+static RC name_importer(struct method_call *m, const Novakms__V1__GetImportRecipientRequest *in) {
+    m->caller.app_id = in->app_id;
+    return OK;
+}
+
+METHOD_CHECKED(PublicKeyService_GetImportRecipient, ANYBODY, SERVING, NOTHING, name_importer,
+               RESUMABLE, named_keys_get_import_recipient, "get_import_recipient",
                .wrong_state = &dispatch_not_serving);
 
 /* ---- Owners ---- */

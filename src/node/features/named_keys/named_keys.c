@@ -24,7 +24,7 @@ static bool check_own_record(struct span name, struct status *why) {
             "which affects all its children");
         return false;
     }
-    return dispatch_check_name("name", name, why);
+    return key_use_check_name(name, why);
 }
 
 static enum dispatch_outcome describe_stored(struct dispatch_call *call, const char *name,
@@ -68,6 +68,11 @@ static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status 
     enum named_key_type type = (enum named_key_type)in->type;
     size_t public_len = named_key_public_len(type);
     size_t expected_len = in->expected_public_key.len;
+    const char *problem = named_key_prefix_problem(span_str(in->name), type, in->is_public != 0);
+    if (problem != NULL) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "name: %s", problem);
+        return false;
+    }
     if (public_len == 0 && (in->is_public || expected_len > 0)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "%s: a key of type %s has no public key",
                    in->is_public ? "is_public" : "expected_public_key", named_key_type_name(type));
@@ -321,8 +326,15 @@ enum dispatch_outcome named_keys_list_keys(struct dispatch_worker *worker,
                                            struct dispatch_call *call,
                                            const Novakms__V1__ListKeysRequest *in,
                                            Novakms__V1__ListKeysResponse *out) {
-    const struct dispatch_record_id after = { DISPATCH_RECORD_KEY, span_str(in->after) };
+    struct dispatch_record_id after = { DISPATCH_RECORD_KEY, span_str(in->after) };
     struct dispatch_record_page page = { 0 };
+    if (after.name.len > 0 && !named_key_is_name(after.name) &&
+        !dispatch_check_name("after", after.name, &call->why)) {
+        return DISPATCH_FAILED;
+    }
+    if (after.name.len == 0 && !in->include_all) {
+        after.name = SPAN_LIT("/"); /* It sorts after the prefixes, and before all other names. */
+    }
     DISPATCH_TRY(dispatch_record_list(worker, call, &after, in->limit, &page));
     out->keys = arena_take(call->arena, page.count * sizeof(Novakms__V1__KeyInfo *));
     if (out->keys == NULL) {
@@ -455,6 +467,11 @@ enum dispatch_outcome named_keys_rotate_key(struct dispatch_worker *worker,
         .confirms_reuse = in->confirm_reuse != 0,
         .worker = worker,
     };
+    if (named_key_is_imported(span_str(in->name))) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "name: an imported key has only one version; move its funds to another key");
+        return DISPATCH_FAILED;
+    }
     if (edit.confirms_reuse && (!is_named || in->from_version == 0)) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "confirm_reuse: needs from_version and generation");

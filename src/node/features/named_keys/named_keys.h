@@ -24,6 +24,9 @@ DISPATCH_HANDLER(named_keys_sign_schnorr, SignSchnorrRequest, SignSchnorrRespons
 DISPATCH_HANDLER(named_keys_get_schnorr_key, GetSchnorrKeyRequest, GetSchnorrKeyResponse);
 DISPATCH_HANDLER(named_keys_compute_mac, ComputeMacRequest, ComputeMacResponse);
 DISPATCH_HANDLER(named_keys_verify_mac, VerifyMacRequest, VerifyMacResponse);
+DISPATCH_HANDLER(named_keys_export_key, ExportKeyRequest, ExportKeyResponse);
+DISPATCH_HANDLER(named_keys_get_import_recipient, GetImportRecipientRequest,
+                 GetImportRecipientResponse);
 DISPATCH_HANDLER(named_keys_get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse);
 DISPATCH_HANDLER(named_keys_get_owned_key, OwnerGetPublicKeyRequest, OwnerGetPublicKeyResponse);
 

@@ -180,7 +180,7 @@ static void handle(void *ctx, struct http_exchange *x) {
     http_exchange_on_end(x, closed_cb, lookup);
     rpc_caller_call(lookup->caller, &(struct rpc_caller_call){
                                         .service = &novakms__v1__public_key_service__descriptor,
-                                        .method_idx = 0, /* Its only method. */
+                                        .method_idx = 0, /* GetPublishedKey. */
                                         .request = &lookup->request.base,
                                         .answer_bytes_max = ANSWER_BYTES_MAX,
                                         .ended = ended_cb,

@@ -42,7 +42,7 @@ static enum dispatch_outcome check_sign(const struct key_use *use,
     enum named_key_type type = use->record.type;
     struct status *why = &use->call->why;
     bool is_digest = in->is_digest || type == NAMED_KEY_SECP256K1;
-    if (named_key_public_len(type) == 0 || type == NAMED_KEY_AGE) {
+    if (!named_key_can_sign(type)) {
         return key_use_fail_type(use, "sign");
     }
     if (is_digest && type == NAMED_KEY_ED25519) {
@@ -60,7 +60,10 @@ static enum dispatch_outcome check_sign(const struct key_use *use,
 enum dispatch_outcome named_keys_sign(struct dispatch_worker *worker, struct dispatch_call *call,
                                       const Novakms__V1__SignRequest *in,
                                       Novakms__V1__SignResponse *out) {
-    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    struct key_use use = { .worker = worker,
+                           .call = call,
+                           .name = span_str(in->name),
+                           .wrapped = dispatch_span(in->wrapped_key) };
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
     DISPATCH_TRY(key_use_take_selector(&use));
@@ -154,7 +157,10 @@ enum dispatch_outcome named_keys_sign_schnorr(struct dispatch_worker *worker,
                                               struct dispatch_call *call,
                                               const Novakms__V1__SignSchnorrRequest *in,
                                               Novakms__V1__SignSchnorrResponse *out) {
-    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    struct key_use use = { .worker = worker,
+                           .call = call,
+                           .name = span_str(in->name),
+                           .wrapped = dispatch_span(in->wrapped_key) };
     const struct schnorr_tweak tweak = { in->is_taproot != 0, dispatch_span(in->script_root) };
     const struct span digest = dispatch_span(in->digest);
     struct named_key_id id = { 0 };
@@ -180,7 +186,10 @@ enum dispatch_outcome named_keys_get_schnorr_key(struct dispatch_worker *worker,
                                                  struct dispatch_call *call,
                                                  const Novakms__V1__GetSchnorrKeyRequest *in,
                                                  Novakms__V1__GetSchnorrKeyResponse *out) {
-    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    struct key_use use = { .worker = worker,
+                           .call = call,
+                           .name = span_str(in->name),
+                           .wrapped = dispatch_span(in->wrapped_key) };
     const struct schnorr_tweak tweak = { in->is_taproot != 0, dispatch_span(in->script_root) };
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
@@ -220,14 +229,15 @@ struct published {
     struct public_key_texts texts;
 };
 
-/* A statement is deterministic, so its signature is cached with the key. */
+/* A statement is deterministic, so its signature is cached with the key. The cluster does not vouch for an imported
+ * key, which somebody else has known. */
 static RC make_statement(const struct dispatch_worker *worker, const struct named_key_id *id,
                          struct keys_named_key *key, struct published *out) {
     struct public_key_statement *statement = &out->statement;
     *statement = (struct public_key_statement){ .chain_id = worker->shared->chain_id,
                                                 .kms_registry = worker->shared->kms_registry };
     TRY(public_key_statement_set(statement, id, named_key_public(&key->key)));
-    if (!key->has_statement) {
+    if (!key->has_statement && !named_key_is_imported(id->name)) {
         const struct named_key *signer = NULL;
         TRY(keys_named_signer(worker->named, id->generation, &signer));
         TRY(public_key_sign(statement, signer));
@@ -257,7 +267,8 @@ static enum dispatch_outcome publish_id(const struct key_use *use, struct named_
     out->type = (Novakms__V1__KeyType)id.type;
     out->version = id.version;
     out->public_key = dispatch_bytes(public_key_of(statement));
-    out->signature = (ProtobufCBinaryData){ ETH_SIGNATURE_BYTES, statement->signature.bytes };
+    out->signature = (ProtobufCBinaryData){ key->has_statement ? ETH_SIGNATURE_BYTES : 0,
+                                            statement->signature.bytes };
     out->pem = made->texts.pem;
     out->jwk = made->texts.jwk;
     out->address = made->texts.address;
@@ -279,7 +290,10 @@ enum dispatch_outcome named_keys_get_public_key(struct dispatch_worker *worker,
                                                 struct dispatch_call *call,
                                                 const Novakms__V1__GetPublicKeyRequest *in,
                                                 Novakms__V1__GetPublicKeyResponse *out) {
-    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    struct key_use use = { .worker = worker,
+                           .call = call,
+                           .name = span_str(in->name),
+                           .wrapped = dispatch_span(in->wrapped_key) };
     DISPATCH_TRY(key_use_take_selector(&use));
     DISPATCH_TRY(key_use_read(&use, false));
     return publish(&use, in->version, out);
@@ -314,6 +328,11 @@ static enum dispatch_outcome publish_declared(const struct key_use *use,
     struct status *why = &use->call->why;
     if (!named_key_is_type(in->type) || named_key_public_len((enum named_key_type)in->type) == 0) {
         status_set(why, STATUS_INVALID_ARGUMENT, "type: a key of this type has no public key");
+        return DISPATCH_FAILED;
+    }
+    const char *problem = named_key_prefix_problem(use->name, (enum named_key_type)in->type, false);
+    if (problem != NULL) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "name: %s", problem);
         return DISPATCH_FAILED;
     }
     if (in->version == 0 || in->version > KEY_RECORD_VERSION_MAX) {

@@ -164,6 +164,9 @@ enum dispatch_outcome secrets_list(struct dispatch_worker *worker, struct dispat
                                    Novakms__V1__ListSecretsResponse *out) {
     const struct dispatch_record_id after = { DISPATCH_RECORD_SECRET, span_str(in->after) };
     struct dispatch_record_page page = { 0 }; /* It has no deleted secrets, because they expire. */
+    if (after.name.len > 0 && !dispatch_check_name("after", after.name, &call->why)) {
+        return DISPATCH_FAILED;
+    }
     DISPATCH_TRY(dispatch_record_list(worker, call, &after, in->limit, &page));
     out->secrets = arena_take(call->arena, (page.count + 1) * sizeof(Novakms__V1__SecretInfo *));
     if (out->secrets == NULL) {

@@ -1,4 +1,4 @@
-// Named keys, which are used inside the node and never leave it, and the secrets that an
+// Named keys, which are used inside the node, and the secrets that an
 // application's owner has stored for it. Every call works in the namespace of the caller's app, and
 // can return the errors that kms.proto lists. docs/reference/named-keys.md has the formulas.
 //
@@ -16,6 +16,11 @@
 //
 // Calls that encrypt use the newest version, unless they set `version`. They must then name the key as
 // NAME@GENERATION/xaes-256-gcm, with that version's generation. Older nodes refuse that name in these calls.
+//
+// Two prefixes may precede the name of a SECP256K1, ED25519 or P256 key. Nodes up to release 0.5.0 refuse both.
+//   .export/   ExportKey returns this key and its children. No other key ever leaves a node.
+//   .import/   The key is not derived: each call carries it in `wrapped_key`. It has only version 1, no children and
+//              no statement, and cannot be public.
 //
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
@@ -67,6 +72,7 @@ const (
 	KeyService_GetSchnorrKey_FullMethodName   = "/novakms.v1.KeyService/GetSchnorrKey"
 	KeyService_ComputeMac_FullMethodName      = "/novakms.v1.KeyService/ComputeMac"
 	KeyService_VerifyMac_FullMethodName       = "/novakms.v1.KeyService/VerifyMac"
+	KeyService_ExportKey_FullMethodName       = "/novakms.v1.KeyService/ExportKey"
 )
 
 // KeyServiceClient is the client API for KeyService service.
@@ -120,6 +126,9 @@ type KeyServiceClient interface {
 	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
 	// application. The comparison takes constant time.
 	VerifyMac(ctx context.Context, in *VerifyMacRequest, opts ...grpc.CallOption) (*VerifyMacResponse, error)
+	// Returns a private key, encrypted to a recipient that the application must have authenticated.
+	// FAILED_PRECONDITION unless the name begins with .export/. The version must be in the key's record, and enabled.
+	ExportKey(ctx context.Context, in *ExportKeyRequest, opts ...grpc.CallOption) (*ExportKeyResponse, error)
 }
 
 type keyServiceClient struct {
@@ -319,6 +328,15 @@ func (c *keyServiceClient) VerifyMac(ctx context.Context, in *VerifyMacRequest, 
 	return out, nil
 }
 
+func (c *keyServiceClient) ExportKey(ctx context.Context, in *ExportKeyRequest, opts ...grpc.CallOption) (*ExportKeyResponse, error) {
+	out := new(ExportKeyResponse)
+	err := c.cc.Invoke(ctx, KeyService_ExportKey_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // KeyServiceServer is the server API for KeyService service.
 // All implementations must embed UnimplementedKeyServiceServer
 // for forward compatibility
@@ -370,6 +388,9 @@ type KeyServiceServer interface {
 	// Succeeds only if the MAC is valid. INVALID_ARGUMENT if it is damaged, or belongs to another message, key or
 	// application. The comparison takes constant time.
 	VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error)
+	// Returns a private key, encrypted to a recipient that the application must have authenticated.
+	// FAILED_PRECONDITION unless the name begins with .export/. The version must be in the key's record, and enabled.
+	ExportKey(context.Context, *ExportKeyRequest) (*ExportKeyResponse, error)
 	mustEmbedUnimplementedKeyServiceServer()
 }
 
@@ -439,6 +460,9 @@ func (UnimplementedKeyServiceServer) ComputeMac(context.Context, *ComputeMacRequ
 }
 func (UnimplementedKeyServiceServer) VerifyMac(context.Context, *VerifyMacRequest) (*VerifyMacResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method VerifyMac not implemented")
+}
+func (UnimplementedKeyServiceServer) ExportKey(context.Context, *ExportKeyRequest) (*ExportKeyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ExportKey not implemented")
 }
 func (UnimplementedKeyServiceServer) mustEmbedUnimplementedKeyServiceServer() {}
 
@@ -831,6 +855,24 @@ func _KeyService_VerifyMac_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KeyService_ExportKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExportKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).ExportKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_ExportKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).ExportKey(ctx, req.(*ExportKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // KeyService_ServiceDesc is the grpc.ServiceDesc for KeyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -922,13 +964,18 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "VerifyMac",
 			Handler:    _KeyService_VerifyMac_Handler,
 		},
+		{
+			MethodName: "ExportKey",
+			Handler:    _KeyService_ExportKey_Handler,
+		},
 	},
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "novakms/v1/keys.proto",
 }
 
 const (
-	PublicKeyService_GetPublishedKey_FullMethodName = "/novakms.v1.PublicKeyService/GetPublishedKey"
+	PublicKeyService_GetPublishedKey_FullMethodName    = "/novakms.v1.PublicKeyService/GetPublishedKey"
+	PublicKeyService_GetImportRecipient_FullMethodName = "/novakms.v1.PublicKeyService/GetImportRecipient"
 )
 
 // PublicKeyServiceClient is the client API for PublicKeyService service.
@@ -937,6 +984,8 @@ const (
 type PublicKeyServiceClient interface {
 	// Returns a public key of any app. NOT_FOUND also if the key was not created with is_public.
 	GetPublishedKey(ctx context.Context, in *GetPublishedKeyRequest, opts ...grpc.CallOption) (*GetPublicKeyResponse, error)
+	// Returns the age recipient to which an app's imported keys are encrypted.
+	GetImportRecipient(ctx context.Context, in *GetImportRecipientRequest, opts ...grpc.CallOption) (*GetImportRecipientResponse, error)
 }
 
 type publicKeyServiceClient struct {
@@ -956,12 +1005,23 @@ func (c *publicKeyServiceClient) GetPublishedKey(ctx context.Context, in *GetPub
 	return out, nil
 }
 
+func (c *publicKeyServiceClient) GetImportRecipient(ctx context.Context, in *GetImportRecipientRequest, opts ...grpc.CallOption) (*GetImportRecipientResponse, error) {
+	out := new(GetImportRecipientResponse)
+	err := c.cc.Invoke(ctx, PublicKeyService_GetImportRecipient_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PublicKeyServiceServer is the server API for PublicKeyService service.
 // All implementations must embed UnimplementedPublicKeyServiceServer
 // for forward compatibility
 type PublicKeyServiceServer interface {
 	// Returns a public key of any app. NOT_FOUND also if the key was not created with is_public.
 	GetPublishedKey(context.Context, *GetPublishedKeyRequest) (*GetPublicKeyResponse, error)
+	// Returns the age recipient to which an app's imported keys are encrypted.
+	GetImportRecipient(context.Context, *GetImportRecipientRequest) (*GetImportRecipientResponse, error)
 	mustEmbedUnimplementedPublicKeyServiceServer()
 }
 
@@ -971,6 +1031,9 @@ type UnimplementedPublicKeyServiceServer struct {
 
 func (UnimplementedPublicKeyServiceServer) GetPublishedKey(context.Context, *GetPublishedKeyRequest) (*GetPublicKeyResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetPublishedKey not implemented")
+}
+func (UnimplementedPublicKeyServiceServer) GetImportRecipient(context.Context, *GetImportRecipientRequest) (*GetImportRecipientResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetImportRecipient not implemented")
 }
 func (UnimplementedPublicKeyServiceServer) mustEmbedUnimplementedPublicKeyServiceServer() {}
 
@@ -1003,6 +1066,24 @@ func _PublicKeyService_GetPublishedKey_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PublicKeyService_GetImportRecipient_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetImportRecipientRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PublicKeyServiceServer).GetImportRecipient(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PublicKeyService_GetImportRecipient_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PublicKeyServiceServer).GetImportRecipient(ctx, req.(*GetImportRecipientRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PublicKeyService_ServiceDesc is the grpc.ServiceDesc for PublicKeyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1013,6 +1094,10 @@ var PublicKeyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetPublishedKey",
 			Handler:    _PublicKeyService_GetPublishedKey_Handler,
+		},
+		{
+			MethodName: "GetImportRecipient",
+			Handler:    _PublicKeyService_GetImportRecipient_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

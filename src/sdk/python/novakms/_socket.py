@@ -24,8 +24,8 @@ def _wrong_user(path: str, why: str) -> Error:
 def _connect_error(path: str, error: OSError) -> Error:
     why = error.strerror or str(error)
     if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
-        if os.uname().machine != "x86_64":
-            why += "; it is packaged only for x86-64 Linux, so build it from source"
+        if os.uname().machine not in ("x86_64", "aarch64"):
+            why += "; it is packaged only for x86-64 and 64-bit ARM Linux, so build it from source"
         return Unavailable(f"no agent answers at {path} ({why}): start this program as "
                            "`novakms-agent [OPTIONS] -- COMMAND`")
     if error.errno in (errno.EACCES, errno.EPERM):

@@ -31,10 +31,10 @@ export function connectError(path: string, why: string): KmsError {
   if (["EACCES", "EPERM"].includes(why)) return wrongUser(path, why);
   if (["ENOTDIR", "ELOOP", "EPROTOTYPE"].includes(why)) return impossiblePath(path, why);
   if (["ENOENT", "ECONNREFUSED"].includes(why)) {
-    const isPackaged = process.platform === "linux" && process.arch === "x64";
+    const isPackaged = process.platform === "linux" && ["x64", "arm64"].includes(process.arch);
     const hint = isPackaged
       ? ""
-      : "; it is packaged only for x86-64 Linux, so build it from source";
+      : "; it is packaged only for x86-64 and 64-bit ARM Linux, so build it from source";
     return new KmsError(
       "UNAVAILABLE",
       `no agent answers at ${path} (${why}${hint}): start this program as \`novakms-agent [OPTIONS] -- COMMAND\``,

@@ -34,7 +34,10 @@ export interface DevKms {
   stop(): Promise<void>;
 }
 
-const PACKAGES = { "nova-kms": "novakms-testing", "novakms-agent": "novakms-agent-linux-x64" };
+const PACKAGES = {
+  "nova-kms": "novakms-testing",
+  "novakms-agent": `novakms-agent-linux-${process.arch === "arm64" ? "arm64" : "x64"}`,
+};
 const OPTIONS = ["app", "settings", "programs", "timeoutMs"];
 
 function isProgram(path: string): boolean {
@@ -62,8 +65,9 @@ function find(name: keyof typeof PACKAGES, programs?: string): string {
   const path = folders.map((folder) => resolve(folder, name)).find(isProgram);
   if (path) return path;
   if (programs) throw new Error(`${name} is not in ${programs}`);
+  const platform = PACKAGES[name].endsWith("arm64") ? "linux-arm64" : "linux-x64";
   throw new Error(
-    `${name} was not found. Only the linux-x64 file of ${PACKAGES[name]} includes it: install that file, or build the program and put it on the PATH`,
+    `${name} was not found. Only the ${platform} file of ${PACKAGES[name]} includes it: install that file, or build the program and put it on the PATH`,
   );
 }
 

@@ -97,7 +97,7 @@ static bool add_entry(struct batch *batch, const struct env_entry *entry) {
 /* The message does not repeat the operand, which may be a value in the wrong place. */
 static bool read_name(const char *operand, struct span *out) {
     *out = text_path(operand);
-    if (!named_key_is_name(*out)) {
+    if (!named_key_is_plain_name(*out)) {
         ctl_complain("NAME must have " NAMED_KEY_NAME_RULE ".");
         return false;
     }
@@ -424,7 +424,7 @@ static enum ctl_exit print_page(const struct ctl_options *o,
     bool is_valid = page->n_secrets > 0 || page->has_more == 0;
     for (size_t i = 0; i < page->n_secrets && is_valid && code == CTL_DONE; i++) {
         const Novakms__V1__SecretInfo *info = page->secrets[i];
-        is_valid = named_key_is_name(span_str(info->name)) && strcmp(info->name, after) > 0 &&
+        is_valid = named_key_is_plain_name(span_str(info->name)) && strcmp(info->name, after) > 0 &&
                    info->set_by.len == WALLET_BYTES && info->owner.len == WALLET_BYTES;
         code = is_valid ? print_secret(o, info) : code;
         text_copy(info->name, after, NAMED_KEY_NAME_BYTES_MAX + 1);

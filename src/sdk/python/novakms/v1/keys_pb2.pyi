@@ -162,6 +162,28 @@ class EncryptResponse(_message.Message):
     version: int
     def __init__(self, ciphertext: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
+class ExportKeyRequest(_message.Message):
+    __slots__ = ["name", "recipient", "version"]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    RECIPIENT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    recipient: str
+    version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., recipient: _Optional[str] = ...) -> None: ...
+
+class ExportKeyResponse(_message.Message):
+    __slots__ = ["age_file", "public_key", "type", "version"]
+    AGE_FILE_FIELD_NUMBER: _ClassVar[int]
+    PUBLIC_KEY_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    age_file: bytes
+    public_key: bytes
+    type: KeyType
+    version: int
+    def __init__(self, age_file: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[KeyType, str]] = ..., public_key: _Optional[bytes] = ...) -> None: ...
+
 class GenerateDataKeyRequest(_message.Message):
     __slots__ = ["associated_data", "length", "name", "version"]
     ASSOCIATED_DATA_FIELD_NUMBER: _ClassVar[int]
@@ -184,13 +206,31 @@ class GenerateDataKeyResponse(_message.Message):
     version: int
     def __init__(self, plaintext: _Optional[bytes] = ..., ciphertext: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
+class GetImportRecipientRequest(_message.Message):
+    __slots__ = ["app_id", "generation"]
+    APP_ID_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
+    app_id: int
+    generation: int
+    def __init__(self, app_id: _Optional[int] = ..., generation: _Optional[int] = ...) -> None: ...
+
+class GetImportRecipientResponse(_message.Message):
+    __slots__ = ["recipient", "signature"]
+    RECIPIENT_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    recipient: bytes
+    signature: bytes
+    def __init__(self, recipient: _Optional[bytes] = ..., signature: _Optional[bytes] = ...) -> None: ...
+
 class GetPublicKeyRequest(_message.Message):
-    __slots__ = ["name", "version"]
+    __slots__ = ["name", "version", "wrapped_key"]
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRAPPED_KEY_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+    wrapped_key: bytes
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., wrapped_key: _Optional[bytes] = ...) -> None: ...
 
 class GetPublicKeyResponse(_message.Message):
     __slots__ = ["address", "app_id", "chain_id", "generation", "jwk", "kms_registry", "name", "pem", "public_key", "signature", "type", "version"]
@@ -231,18 +271,20 @@ class GetPublishedKeyRequest(_message.Message):
     def __init__(self, app_id: _Optional[int] = ..., name: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
 
 class GetSchnorrKeyRequest(_message.Message):
-    __slots__ = ["is_taproot", "name", "network", "script_root", "version"]
+    __slots__ = ["is_taproot", "name", "network", "script_root", "version", "wrapped_key"]
     IS_TAPROOT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     NETWORK_FIELD_NUMBER: _ClassVar[int]
     SCRIPT_ROOT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRAPPED_KEY_FIELD_NUMBER: _ClassVar[int]
     is_taproot: bool
     name: str
     network: BitcoinNetwork
     script_root: bytes
     version: int
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ..., network: _Optional[_Union[BitcoinNetwork, str]] = ...) -> None: ...
+    wrapped_key: bytes
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ..., network: _Optional[_Union[BitcoinNetwork, str]] = ..., wrapped_key: _Optional[bytes] = ...) -> None: ...
 
 class GetSchnorrKeyResponse(_message.Message):
     __slots__ = ["address", "has_odd_y", "public_key", "version", "x_only_key"]
@@ -299,12 +341,14 @@ class KeyInfo(_message.Message):
     def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., newest_version: _Optional[int] = ..., lowest_enabled_version: _Optional[int] = ..., generation: _Optional[int] = ..., created_unix_ms: _Optional[int] = ..., changed_unix_ms: _Optional[int] = ..., runs: _Optional[_Iterable[_Union[VersionRun, _Mapping]]] = ..., enabled_unix_ms: _Optional[int] = ..., disabled_unix_ms: _Optional[int] = ...) -> None: ...
 
 class ListKeysRequest(_message.Message):
-    __slots__ = ["after", "limit"]
+    __slots__ = ["after", "include_all", "limit"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_ALL_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     after: str
+    include_all: bool
     limit: int
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., include_all: bool = ...) -> None: ...
 
 class ListKeysResponse(_message.Message):
     __slots__ = ["has_more", "keys"]
@@ -399,16 +443,18 @@ class SecretInfo(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value_bytes: _Optional[int] = ..., set_by: _Optional[bytes] = ..., owner: _Optional[bytes] = ..., set_unix_ms: _Optional[int] = ...) -> None: ...
 
 class SignRequest(_message.Message):
-    __slots__ = ["input", "is_digest", "name", "version"]
+    __slots__ = ["input", "is_digest", "name", "version", "wrapped_key"]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     IS_DIGEST_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRAPPED_KEY_FIELD_NUMBER: _ClassVar[int]
     input: bytes
     is_digest: bool
     name: str
     version: int
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[bytes] = ..., is_digest: bool = ...) -> None: ...
+    wrapped_key: bytes
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[bytes] = ..., is_digest: bool = ..., wrapped_key: _Optional[bytes] = ...) -> None: ...
 
 class SignResponse(_message.Message):
     __slots__ = ["public_key", "signature", "type", "version"]
@@ -423,18 +469,20 @@ class SignResponse(_message.Message):
     def __init__(self, signature: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[KeyType, str]] = ..., public_key: _Optional[bytes] = ...) -> None: ...
 
 class SignSchnorrRequest(_message.Message):
-    __slots__ = ["digest", "is_taproot", "name", "script_root", "version"]
+    __slots__ = ["digest", "is_taproot", "name", "script_root", "version", "wrapped_key"]
     DIGEST_FIELD_NUMBER: _ClassVar[int]
     IS_TAPROOT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     SCRIPT_ROOT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRAPPED_KEY_FIELD_NUMBER: _ClassVar[int]
     digest: bytes
     is_taproot: bool
     name: str
     script_root: bytes
     version: int
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., digest: _Optional[bytes] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ...) -> None: ...
+    wrapped_key: bytes
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., digest: _Optional[bytes] = ..., is_taproot: bool = ..., script_root: _Optional[bytes] = ..., wrapped_key: _Optional[bytes] = ...) -> None: ...
 
 class SignSchnorrResponse(_message.Message):
     __slots__ = ["public_key", "signature", "version", "x_only_key"]

@@ -119,6 +119,11 @@ class KeyServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.FromString,
                 )
+        self.ExportKey = channel.unary_unary(
+                '/novakms.v1.KeyService/ExportKey',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.ExportKeyRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.ExportKeyResponse.FromString,
+                )
 
 
 class KeyServiceServicer(object):
@@ -276,6 +281,14 @@ class KeyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ExportKey(self, request, context):
+        """Returns a private key, encrypted to a recipient that the application must have authenticated.
+        FAILED_PRECONDITION unless the name begins with .export/. The version must be in the key's record, and enabled.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_KeyServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -383,6 +396,11 @@ def add_KeyServiceServicer_to_server(servicer, server):
                     servicer.VerifyMac,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.VerifyMacRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.VerifyMacResponse.SerializeToString,
+            ),
+            'ExportKey': grpc.unary_unary_rpc_method_handler(
+                    servicer.ExportKey,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.ExportKeyRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.ExportKeyResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -751,6 +769,23 @@ class KeyService(object):
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 
+    @staticmethod
+    def ExportKey(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KeyService/ExportKey',
+            novakms_dot_v1_dot_keys__pb2.ExportKeyRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.ExportKeyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
 
 class PublicKeyServiceStub(object):
     """Calls need no client certificate, and count against the limits for unauthenticated clients.
@@ -767,6 +802,11 @@ class PublicKeyServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_keys__pb2.GetPublishedKeyRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.FromString,
                 )
+        self.GetImportRecipient = channel.unary_unary(
+                '/novakms.v1.PublicKeyService/GetImportRecipient',
+                request_serializer=novakms_dot_v1_dot_keys__pb2.GetImportRecipientRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_keys__pb2.GetImportRecipientResponse.FromString,
+                )
 
 
 class PublicKeyServiceServicer(object):
@@ -780,6 +820,13 @@ class PublicKeyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetImportRecipient(self, request, context):
+        """Returns the age recipient to which an app's imported keys are encrypted.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_PublicKeyServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -787,6 +834,11 @@ def add_PublicKeyServiceServicer_to_server(servicer, server):
                     servicer.GetPublishedKey,
                     request_deserializer=novakms_dot_v1_dot_keys__pb2.GetPublishedKeyRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.SerializeToString,
+            ),
+            'GetImportRecipient': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetImportRecipient,
+                    request_deserializer=novakms_dot_v1_dot_keys__pb2.GetImportRecipientRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_keys__pb2.GetImportRecipientResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -813,5 +865,22 @@ class PublicKeyService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.PublicKeyService/GetPublishedKey',
             novakms_dot_v1_dot_keys__pb2.GetPublishedKeyRequest.SerializeToString,
             novakms_dot_v1_dot_keys__pb2.GetPublicKeyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def GetImportRecipient(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.PublicKeyService/GetImportRecipient',
+            novakms_dot_v1_dot_keys__pb2.GetImportRecipientRequest.SerializeToString,
+            novakms_dot_v1_dot_keys__pb2.GetImportRecipientResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

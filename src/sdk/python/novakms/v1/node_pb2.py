@@ -13,7 +13,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15novakms/v1/node.proto\x12\nnovakms.v1\"\x12\n\x10GetStatusRequest\"\x82\x06\n\x11GetStatusResponse\x12\x0f\n\x07serving\x18\x01 \x01(\x08\x12\x0e\n\x06reason\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\t\x12\x11\n\tuptime_ms\x18\x04 \x01(\x04\x12\x0e\n\x06wallet\x18\x05 \x01(\x0c\x12\x10\n\x08\x63hain_id\x18\x06 \x01(\x04\x12\x12\n\nkms_app_id\x18\x07 \x01(\x04\x12\x1a\n\x12master_secret_hash\x18\x08 \x01(\x0c\x12\x0f\n\x07writers\x18\t \x03(\x0c\x12/\n\ndata_store\x18\n \x01(\x0b\x32\x1b.novakms.v1.DataStoreStatus\x12\x17\n\x0ftotal_instances\x18\x0b \x01(\x04\x12\x1c\n\x14\x66ormer_secret_hashes\x18\x0c \x03(\x0c\x12\x18\n\x10next_secret_hash\x18\r \x01(\x0c\x12\x12\n\ncollecting\x18\x0e \x01(\r\x12\x16\n\x0e\x63ollected_from\x18\x0f \x01(\r\x12\x18\n\x10statement_signer\x18\x10 \x01(\x0c\x12\x1c\n\x14generations_contract\x18\x14 \x01(\x0c\x12\x36\n\x11statement_signers\x18\x19 \x03(\x0b\x32\x1b.novakms.v1.StatementSigner\x12)\n\x08\x64\x65graded\x18\x1e \x03(\x0b\x32\x17.novakms.v1.Degradation\x12,\n\x0clive_members\x18\x1f \x03(\x0b\x32\x16.novakms.v1.LiveMember\x12\r\n\x05\x63\x61use\x18( \x01(\t\x12\x15\n\rsecret_origin\x18\x32 \x01(\t\x12\x14\n\x0csecret_giver\x18\x33 \x01(\x0c\x12\x1f\n\x17secret_origin_signature\x18\x34 \x01(\x0c\x12\x14\n\x0c\x61pp_registry\x18\x35 \x01(\x0c\x12.\n\rchain_sources\x18< \x03(\x0b\x32\x17.novakms.v1.ChainSource\x12+\n\x0bloss_report\x18\x46 \x01(\x0b\x32\x16.novakms.v1.LossReport\".\n\nLossReport\x12 \n\x06losses\x18\x01 \x03(\x0b\x32\x10.novakms.v1.Loss\"J\n\x04Loss\x12\r\n\x05\x63\x61use\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\x04\x12\x0f\n\x07unix_ms\x18\x03 \x01(\x04\x12\x16\n\x0e\x62\x61\x63kup_unix_ms\x18\x04 \x01(\x04\"N\n\x0b\x43hainSource\x12\x0c\n\x04host\x18\x01 \x01(\t\x12\r\n\x05state\x18\x02 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x03 \x01(\t\x12\x12\n\nhead_block\x18\x04 \x01(\x04\"K\n\x0b\x44\x65gradation\x12\r\n\x05\x63\x61use\x18\x01 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x02 \x01(\t\x12\r\n\x05\x66\x61ils\x18\x03 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x04 \x01(\t\",\n\nLiveMember\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x0e\n\x06\x61ge_ms\x18\x02 \x01(\x04\"6\n\x0fStatementSigner\x12\x12\n\ngeneration\x18\x01 \x01(\r\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\x0c\"b\n\x0f\x44\x61taStoreStatus\x12\x12\n\nnamespaces\x18\x01 \x01(\x04\x12\x12\n\ntotal_keys\x18\x02 \x01(\x04\x12\x13\n\x0btotal_bytes\x18\x03 \x01(\x04\x12\x12\n\ntombstones\x18\x04 \x01(\x04\"\x12\n\x10ListNodesRequest\"]\n\x04Node\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x13\n\x0binstance_id\x18\x02 \x01(\x04\x12\x12\n\nversion_id\x18\x03 \x01(\x04\x12\x0b\n\x03url\x18\x04 \x01(\t\x12\x0f\n\x07is_self\x18\x05 \x01(\x08\"4\n\x11ListNodesResponse\x12\x1f\n\x05nodes\x18\x01 \x03(\x0b\x32\x10.novakms.v1.Node\"&\n\x15GetAttestationRequest\x12\r\n\x05nonce\x18\x01 \x01(\x0c\"*\n\x16GetAttestationResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\"6\n\rAttestRequest\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\r\"I\n\x0e\x41ttestResponse\x12\x0e\n\x06ticket\x18\x01 \x01(\x0c\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\r\x12\x12\n\ngrant_hash\x18\x03 \x01(\x0c\x32\xcf\x02\n\x0bNodeService\x12M\n\tGetStatus\x12\x1c.novakms.v1.GetStatusRequest\x1a\x1d.novakms.v1.GetStatusResponse\"\x03\x90\x02\x01\x12M\n\tListNodes\x12\x1c.novakms.v1.ListNodesRequest\x1a\x1d.novakms.v1.ListNodesResponse\"\x03\x90\x02\x01\x12\\\n\x0eGetAttestation\x12!.novakms.v1.GetAttestationRequest\x1a\".novakms.v1.GetAttestationResponse\"\x03\x90\x02\x01\x12\x44\n\x06\x41ttest\x12\x19.novakms.v1.AttestRequest\x1a\x1a.novakms.v1.AttestResponse\"\x03\x90\x02\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15novakms/v1/node.proto\x12\nnovakms.v1\"\x12\n\x10GetStatusRequest\"\xb1\x06\n\x11GetStatusResponse\x12\x0f\n\x07serving\x18\x01 \x01(\x08\x12\x0e\n\x06reason\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\t\x12\x11\n\tuptime_ms\x18\x04 \x01(\x04\x12\x0e\n\x06wallet\x18\x05 \x01(\x0c\x12\x10\n\x08\x63hain_id\x18\x06 \x01(\x04\x12\x12\n\nkms_app_id\x18\x07 \x01(\x04\x12\x1a\n\x12master_secret_hash\x18\x08 \x01(\x0c\x12\x0f\n\x07writers\x18\t \x03(\x0c\x12/\n\ndata_store\x18\n \x01(\x0b\x32\x1b.novakms.v1.DataStoreStatus\x12\x17\n\x0ftotal_instances\x18\x0b \x01(\x04\x12\x1c\n\x14\x66ormer_secret_hashes\x18\x0c \x03(\x0c\x12\x18\n\x10next_secret_hash\x18\r \x01(\x0c\x12\x12\n\ncollecting\x18\x0e \x01(\r\x12\x16\n\x0e\x63ollected_from\x18\x0f \x01(\r\x12\x18\n\x10statement_signer\x18\x10 \x01(\x0c\x12\x1c\n\x14generations_contract\x18\x14 \x01(\x0c\x12\x36\n\x11statement_signers\x18\x19 \x03(\x0b\x32\x1b.novakms.v1.StatementSigner\x12)\n\x08\x64\x65graded\x18\x1e \x03(\x0b\x32\x17.novakms.v1.Degradation\x12,\n\x0clive_members\x18\x1f \x03(\x0b\x32\x16.novakms.v1.LiveMember\x12\r\n\x05\x63\x61use\x18( \x01(\t\x12\x15\n\rsecret_origin\x18\x32 \x01(\t\x12\x14\n\x0csecret_giver\x18\x33 \x01(\x0c\x12\x1f\n\x17secret_origin_signature\x18\x34 \x01(\x0c\x12\x14\n\x0c\x61pp_registry\x18\x35 \x01(\x0c\x12.\n\rchain_sources\x18< \x03(\x0b\x32\x17.novakms.v1.ChainSource\x12+\n\x0bloss_report\x18\x46 \x01(\x0b\x32\x16.novakms.v1.LossReport\x12-\n\x0cvoter_report\x18P \x01(\x0b\x32\x17.novakms.v1.VoterReport\"E\n\x0bVoterReport\x12\x0e\n\x06voters\x18\x01 \x03(\x0c\x12\x11\n\tis_voting\x18\x02 \x01(\x08\x12\x13\n\x0breaches_all\x18\x03 \x01(\x08\".\n\nLossReport\x12 \n\x06losses\x18\x01 \x03(\x0b\x32\x10.novakms.v1.Loss\"J\n\x04Loss\x12\r\n\x05\x63\x61use\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\x04\x12\x0f\n\x07unix_ms\x18\x03 \x01(\x04\x12\x16\n\x0e\x62\x61\x63kup_unix_ms\x18\x04 \x01(\x04\"N\n\x0b\x43hainSource\x12\x0c\n\x04host\x18\x01 \x01(\t\x12\r\n\x05state\x18\x02 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x03 \x01(\t\x12\x12\n\nhead_block\x18\x04 \x01(\x04\"K\n\x0b\x44\x65gradation\x12\r\n\x05\x63\x61use\x18\x01 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x02 \x01(\t\x12\r\n\x05\x66\x61ils\x18\x03 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x04 \x01(\t\",\n\nLiveMember\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x0e\n\x06\x61ge_ms\x18\x02 \x01(\x04\"6\n\x0fStatementSigner\x12\x12\n\ngeneration\x18\x01 \x01(\r\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\x0c\"b\n\x0f\x44\x61taStoreStatus\x12\x12\n\nnamespaces\x18\x01 \x01(\x04\x12\x12\n\ntotal_keys\x18\x02 \x01(\x04\x12\x13\n\x0btotal_bytes\x18\x03 \x01(\x04\x12\x12\n\ntombstones\x18\x04 \x01(\x04\"\x12\n\x10ListNodesRequest\"]\n\x04Node\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x13\n\x0binstance_id\x18\x02 \x01(\x04\x12\x12\n\nversion_id\x18\x03 \x01(\x04\x12\x0b\n\x03url\x18\x04 \x01(\t\x12\x0f\n\x07is_self\x18\x05 \x01(\x08\"4\n\x11ListNodesResponse\x12\x1f\n\x05nodes\x18\x01 \x03(\x0b\x32\x10.novakms.v1.Node\"&\n\x15GetAttestationRequest\x12\r\n\x05nonce\x18\x01 \x01(\x0c\"*\n\x16GetAttestationResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\"6\n\rAttestRequest\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\r\"I\n\x0e\x41ttestResponse\x12\x0e\n\x06ticket\x18\x01 \x01(\x0c\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\r\x12\x12\n\ngrant_hash\x18\x03 \x01(\x0c\x32\xcf\x02\n\x0bNodeService\x12M\n\tGetStatus\x12\x1c.novakms.v1.GetStatusRequest\x1a\x1d.novakms.v1.GetStatusResponse\"\x03\x90\x02\x01\x12M\n\tListNodes\x12\x1c.novakms.v1.ListNodesRequest\x1a\x1d.novakms.v1.ListNodesResponse\"\x03\x90\x02\x01\x12\\\n\x0eGetAttestation\x12!.novakms.v1.GetAttestationRequest\x1a\".novakms.v1.GetAttestationResponse\"\x03\x90\x02\x01\x12\x44\n\x06\x41ttest\x12\x19.novakms.v1.AttestRequest\x1a\x1a.novakms.v1.AttestResponse\"\x03\x90\x02\x01\x62\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'novakms.v1.node_pb2', globals())
@@ -31,35 +31,37 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _GETSTATUSREQUEST._serialized_start=37
   _GETSTATUSREQUEST._serialized_end=55
   _GETSTATUSRESPONSE._serialized_start=58
-  _GETSTATUSRESPONSE._serialized_end=828
-  _LOSSREPORT._serialized_start=830
-  _LOSSREPORT._serialized_end=876
-  _LOSS._serialized_start=878
-  _LOSS._serialized_end=952
-  _CHAINSOURCE._serialized_start=954
-  _CHAINSOURCE._serialized_end=1032
-  _DEGRADATION._serialized_start=1034
-  _DEGRADATION._serialized_end=1109
-  _LIVEMEMBER._serialized_start=1111
-  _LIVEMEMBER._serialized_end=1155
-  _STATEMENTSIGNER._serialized_start=1157
-  _STATEMENTSIGNER._serialized_end=1211
-  _DATASTORESTATUS._serialized_start=1213
-  _DATASTORESTATUS._serialized_end=1311
-  _LISTNODESREQUEST._serialized_start=1313
-  _LISTNODESREQUEST._serialized_end=1331
-  _NODE._serialized_start=1333
-  _NODE._serialized_end=1426
-  _LISTNODESRESPONSE._serialized_start=1428
-  _LISTNODESRESPONSE._serialized_end=1480
-  _GETATTESTATIONREQUEST._serialized_start=1482
-  _GETATTESTATIONREQUEST._serialized_end=1520
-  _GETATTESTATIONRESPONSE._serialized_start=1522
-  _GETATTESTATIONRESPONSE._serialized_end=1564
-  _ATTESTREQUEST._serialized_start=1566
-  _ATTESTREQUEST._serialized_end=1620
-  _ATTESTRESPONSE._serialized_start=1622
-  _ATTESTRESPONSE._serialized_end=1695
-  _NODESERVICE._serialized_start=1698
-  _NODESERVICE._serialized_end=2033
+  _GETSTATUSRESPONSE._serialized_end=875
+  _VOTERREPORT._serialized_start=877
+  _VOTERREPORT._serialized_end=946
+  _LOSSREPORT._serialized_start=948
+  _LOSSREPORT._serialized_end=994
+  _LOSS._serialized_start=996
+  _LOSS._serialized_end=1070
+  _CHAINSOURCE._serialized_start=1072
+  _CHAINSOURCE._serialized_end=1150
+  _DEGRADATION._serialized_start=1152
+  _DEGRADATION._serialized_end=1227
+  _LIVEMEMBER._serialized_start=1229
+  _LIVEMEMBER._serialized_end=1273
+  _STATEMENTSIGNER._serialized_start=1275
+  _STATEMENTSIGNER._serialized_end=1329
+  _DATASTORESTATUS._serialized_start=1331
+  _DATASTORESTATUS._serialized_end=1429
+  _LISTNODESREQUEST._serialized_start=1431
+  _LISTNODESREQUEST._serialized_end=1449
+  _NODE._serialized_start=1451
+  _NODE._serialized_end=1544
+  _LISTNODESRESPONSE._serialized_start=1546
+  _LISTNODESRESPONSE._serialized_end=1598
+  _GETATTESTATIONREQUEST._serialized_start=1600
+  _GETATTESTATIONREQUEST._serialized_end=1638
+  _GETATTESTATIONRESPONSE._serialized_start=1640
+  _GETATTESTATIONRESPONSE._serialized_end=1682
+  _ATTESTREQUEST._serialized_start=1684
+  _ATTESTREQUEST._serialized_end=1738
+  _ATTESTRESPONSE._serialized_start=1740
+  _ATTESTRESPONSE._serialized_end=1813
+  _NODESERVICE._serialized_start=1816
+  _NODESERVICE._serialized_end=2151
 # @@protoc_insertion_point(module_scope)

@@ -76,7 +76,7 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["app_registry", "cause", "chain_id", "chain_sources", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "loss_report", "master_secret_hash", "next_secret_hash", "reason", "secret_giver", "secret_origin", "secret_origin_signature", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["app_registry", "cause", "chain_id", "chain_sources", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "loss_report", "master_secret_hash", "next_secret_hash", "reason", "secret_giver", "secret_origin", "secret_origin_signature", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "voter_report", "wallet", "writers"]
     APP_REGISTRY_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
@@ -102,6 +102,7 @@ class GetStatusResponse(_message.Message):
     TOTAL_INSTANCES_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    VOTER_REPORT_FIELD_NUMBER: _ClassVar[int]
     WALLET_FIELD_NUMBER: _ClassVar[int]
     WRITERS_FIELD_NUMBER: _ClassVar[int]
     app_registry: bytes
@@ -129,9 +130,10 @@ class GetStatusResponse(_message.Message):
     total_instances: int
     uptime_ms: int
     version: str
+    voter_report: VoterReport
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ..., secret_origin: _Optional[str] = ..., secret_giver: _Optional[bytes] = ..., secret_origin_signature: _Optional[bytes] = ..., app_registry: _Optional[bytes] = ..., chain_sources: _Optional[_Iterable[_Union[ChainSource, _Mapping]]] = ..., loss_report: _Optional[_Union[LossReport, _Mapping]] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ..., cause: _Optional[str] = ..., secret_origin: _Optional[str] = ..., secret_giver: _Optional[bytes] = ..., secret_origin_signature: _Optional[bytes] = ..., app_registry: _Optional[bytes] = ..., chain_sources: _Optional[_Iterable[_Union[ChainSource, _Mapping]]] = ..., loss_report: _Optional[_Union[LossReport, _Mapping]] = ..., voter_report: _Optional[_Union[VoterReport, _Mapping]] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
@@ -190,3 +192,13 @@ class StatementSigner(_message.Message):
     address: bytes
     generation: int
     def __init__(self, generation: _Optional[int] = ..., address: _Optional[bytes] = ...) -> None: ...
+
+class VoterReport(_message.Message):
+    __slots__ = ["is_voting", "reaches_all", "voters"]
+    IS_VOTING_FIELD_NUMBER: _ClassVar[int]
+    REACHES_ALL_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
+    is_voting: bool
+    reaches_all: bool
+    voters: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, voters: _Optional[_Iterable[bytes]] = ..., is_voting: bool = ..., reaches_all: bool = ...) -> None: ...

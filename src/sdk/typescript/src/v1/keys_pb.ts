@@ -1,4 +1,4 @@
-// Named keys, which are used inside the node and never leave it, and the secrets that an
+// Named keys, which are used inside the node, and the secrets that an
 // application's owner has stored for it. Every call works in the namespace of the caller's app, and
 // can return the errors that kms.proto lists. docs/reference/named-keys.md has the formulas.
 //
@@ -16,6 +16,11 @@
 //
 // Calls that encrypt use the newest version, unless they set `version`. They must then name the key as
 // NAME@GENERATION/xaes-256-gcm, with that version's generation. Older nodes refuse that name in these calls.
+//
+// Two prefixes may precede the name of a SECP256K1, ED25519 or P256 key. Nodes up to release 0.5.0 refuse both.
+//   .export/   ExportKey returns this key and its children. No other key ever leaves a node.
+//   .import/   The key is not derived: each call carries it in `wrapped_key`. It has only version 1, no children and
+//              no statement, and cannot be public.
 //
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
@@ -39,7 +44,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/keys.proto.
  */
 export const file_novakms_v1_keys: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiNwoKVmVyc2lvblJ1bhIVCg1maXJzdF92ZXJzaW9uGAEgASgNEhIKCmdlbmVyYXRpb24YAiABKA0ipAIKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBBIkCgRydW5zGAkgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuEhcKD2VuYWJsZWRfdW5peF9tcxgKIAEoBBIYChBkaXNhYmxlZF91bml4X21zGAsgASgEIqABChBDcmVhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSIQoEdHlwZRgCIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIRCglpc19wdWJsaWMYAyABKAgSGwoTZXhwZWN0ZWRfcHVibGljX2tleRgEIAEoDBIUCgpnZW5lcmF0aW9uGAUgASgNSABCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiJGChFDcmVhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8SDwoHY3JlYXRlZBgCIAEoCCIiChJEZXNjcmliZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSJRChNEZXNjcmliZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbxIYChBzdXJ2aXZlZF91bml4X21zGAIgASgEIi8KD0xpc3RLZXlzUmVxdWVzdBINCgVhZnRlchgBIAEoCRINCgVsaW1pdBgCIAEoDSJHChBMaXN0S2V5c1Jlc3BvbnNlEiEKBGtleXMYASADKAsyEy5ub3Zha21zLnYxLktleUluZm8SEAoIaGFzX21vcmUYAiABKAgiegoQUm90YXRlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGZyb21fdmVyc2lvbhgCIAEoDRIUCgpnZW5lcmF0aW9uGAMgASgNSAASFQoNY29uZmlybV9yZXVzZRgEIAEoCEIVChNvcHRpb25hbF9nZW5lcmF0aW9uIjUKEVJvdGF0ZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyIyChFEaXNhYmxlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKA0iNgoSRGlzYWJsZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyJbCg5FbmNyeXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXBsYWludGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSI2Cg9FbmNyeXB0UmVzcG9uc2USEgoKY2lwaGVydGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIlwKDkRlY3J5cHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKY2lwaGVydGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSI1Cg9EZWNyeXB0UmVzcG9uc2USEQoJcGxhaW50ZXh0GAEgASgMEg8KB3ZlcnNpb24YAiABKA0igQEKDVJld3JhcFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpjaXBoZXJ0ZXh0GAIgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNEiQKBHJ1bnMYBSADKAsyFi5ub3Zha21zLnYxLlZlcnNpb25SdW4iNQoOUmV3cmFwUmVzcG9uc2USEgoKY2lwaGVydGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNImAKFkdlbmVyYXRlRGF0YUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIOCgZsZW5ndGgYAiABKA0SFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iUQoXR2VuZXJhdGVEYXRhS2V5UmVzcG9uc2USEQoJcGxhaW50ZXh0GAEgASgMEhIKCmNpcGhlcnRleHQYAiABKAwSDwoHdmVyc2lvbhgDIAEoDSI6ChBCYXRjaENpcGhlckVudHJ5Eg0KBWlucHV0GAEgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgCIAEoDCKIAQoSQmF0Y2hDaXBoZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkSLQoHZW50cmllcxgCIAMoCzIcLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJFbnRyeRIPCgd2ZXJzaW9uGAMgASgNEiQKBHJ1bnMYBCADKAsyFi5ub3Zha21zLnYxLlZlcnNpb25SdW4iWgoPQmF0Y2hDaXBoZXJJdGVtEiYKBnN0YXR1cxgBIAEoCzIWLm5vdmFrbXMudjEuSXRlbVN0YXR1cxIOCgZvdXRwdXQYAiABKAwSDwoHdmVyc2lvbhgDIAEoDSJBChNCYXRjaENpcGhlclJlc3BvbnNlEioKBWl0ZW1zGAEgAygLMhsubm92YWttcy52MS5CYXRjaENpcGhlckl0ZW0iTgoLU2lnblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg0KBWlucHV0GAMgASgMEhEKCWlzX2RpZ2VzdBgEIAEoCCJpCgxTaWduUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMEg8KB3ZlcnNpb24YAiABKA0SIQoEdHlwZRgDIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRISCgpwdWJsaWNfa2V5GAQgASgMIjQKE0dldFB1YmxpY0tleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNIkcKFkdldFB1Ymxpc2hlZEtleVJlcXVlc3QSDgoGYXBwX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoDSL2AQoUR2V0UHVibGljS2V5UmVzcG9uc2USEAoIY2hhaW5faWQYASABKAQSFAoMa21zX3JlZ2lzdHJ5GAIgASgMEhIKCmdlbmVyYXRpb24YAyABKA0SDgoGYXBwX2lkGAQgASgEEgwKBG5hbWUYBSABKAkSIQoEdHlwZRgGIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIPCgd2ZXJzaW9uGAcgASgNEhIKCnB1YmxpY19rZXkYCCABKAwSEQoJc2lnbmF0dXJlGAkgASgMEgsKA3BlbRgKIAEoCRILCgNqd2sYCyABKAkSDwoHYWRkcmVzcxgMIAEoCSJsChJTaWduU2Nobm9yclJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg4KBmRpZ2VzdBgDIAEoDBISCgppc190YXByb290GAQgASgIEhMKC3NjcmlwdF9yb290GAUgASgMImEKE1NpZ25TY2hub3JyUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMEg8KB3ZlcnNpb24YAiABKA0SEgoKcHVibGljX2tleRgDIAEoDBISCgp4X29ubHlfa2V5GAQgASgMIosBChRHZXRTY2hub3JyS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKA0SEgoKaXNfdGFwcm9vdBgDIAEoCBITCgtzY3JpcHRfcm9vdBgEIAEoDBIrCgduZXR3b3JrGAUgASgOMhoubm92YWttcy52MS5CaXRjb2luTmV0d29yayJ0ChVHZXRTY2hub3JyS2V5UmVzcG9uc2USDwoHdmVyc2lvbhgBIAEoDRISCgpwdWJsaWNfa2V5GAIgASgMEhIKCnhfb25seV9rZXkYAyABKAwSEQoJaGFzX29kZF95GAQgASgIEg8KB2FkZHJlc3MYBSABKAkiQwoRQ29tcHV0ZU1hY1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg8KB21lc3NhZ2UYAyABKAwiMgoSQ29tcHV0ZU1hY1Jlc3BvbnNlEgsKA21hYxgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIk8KEFZlcmlmeU1hY1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg8KB21lc3NhZ2UYAyABKAwSCwoDbWFjGAQgASgMIiQKEVZlcmlmeU1hY1Jlc3BvbnNlEg8KB3ZlcnNpb24YASABKA0iYwoKU2VjcmV0SW5mbxIMCgRuYW1lGAEgASgJEhMKC3ZhbHVlX2J5dGVzGAIgASgEEg4KBnNldF9ieRgDIAEoDBINCgVvd25lchgEIAEoDBITCgtzZXRfdW5peF9tcxgFIAEoBCIgChBHZXRTZWNyZXRSZXF1ZXN0EgwKBG5hbWUYASABKAkiSgoRR2V0U2VjcmV0UmVzcG9uc2USDQoFdmFsdWUYASABKAwSJgoGc2VjcmV0GAIgASgLMhYubm92YWttcy52MS5TZWNyZXRJbmZvIjIKEkxpc3RTZWNyZXRzUmVxdWVzdBINCgVhZnRlchgBIAEoCRINCgVsaW1pdBgCIAEoDSJQChNMaXN0U2VjcmV0c1Jlc3BvbnNlEicKB3NlY3JldHMYASADKAsyFi5ub3Zha21zLnYxLlNlY3JldEluZm8SEAoIaGFzX21vcmUYAiABKAgiOAoSUHJvdmVTaWduZXJSZXF1ZXN0EhIKCmdlbmVyYXRpb24YASABKA0SDgoGYXBwX2lkGAIgASgEIigKE1Byb3ZlU2lnbmVyUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMKqsBCgdLZXlUeXBlEhgKFEtFWV9UWVBFX1VOU1BFQ0lGSUVEEAASGQoVS0VZX1RZUEVfWEFFU18yNTZfR0NNEAESFgoSS0VZX1RZUEVfU0VDUDI1NksxEAISFAoQS0VZX1RZUEVfRUQyNTUxORADEhEKDUtFWV9UWVBFX1AyNTYQBBIQCgxLRVlfVFlQRV9BR0UQBRIYChRLRVlfVFlQRV9ITUFDX1NIQTI1NhAGKoMBCg5CaXRjb2luTmV0d29yaxIbChdCSVRDT0lOX05FVFdPUktfTUFJTk5FVBAAEhsKF0JJVENPSU5fTkVUV09SS19URVNUTkVUEAESGgoWQklUQ09JTl9ORVRXT1JLX1NJR05FVBACEhsKF0JJVENPSU5fTkVUV09SS19SRUdURVNUEAMytA0KCktleVNlcnZpY2USTQoJQ3JlYXRlS2V5Ehwubm92YWttcy52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5DcmVhdGVLZXlSZXNwb25zZSIDkAICElMKC0Rlc2NyaWJlS2V5Eh4ubm92YWttcy52MS5EZXNjcmliZUtleVJlcXVlc3QaHy5ub3Zha21zLnYxLkRlc2NyaWJlS2V5UmVzcG9uc2UiA5ACARJKCghMaXN0S2V5cxIbLm5vdmFrbXMudjEuTGlzdEtleXNSZXF1ZXN0Ghwubm92YWttcy52MS5MaXN0S2V5c1Jlc3BvbnNlIgOQAgESSAoJUm90YXRlS2V5Ehwubm92YWttcy52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5Sb3RhdGVLZXlSZXNwb25zZRJQCgpEaXNhYmxlS2V5Eh0ubm92YWttcy52MS5EaXNhYmxlS2V5UmVxdWVzdBoeLm5vdmFrbXMudjEuRGlzYWJsZUtleVJlc3BvbnNlIgOQAgISRwoHRW5jcnlwdBIaLm5vdmFrbXMudjEuRW5jcnlwdFJlcXVlc3QaGy5ub3Zha21zLnYxLkVuY3J5cHRSZXNwb25zZSIDkAIBEkcKB0RlY3J5cHQSGi5ub3Zha21zLnYxLkRlY3J5cHRSZXF1ZXN0Ghsubm92YWttcy52MS5EZWNyeXB0UmVzcG9uc2UiA5ACARJECgZSZXdyYXASGS5ub3Zha21zLnYxLlJld3JhcFJlcXVlc3QaGi5ub3Zha21zLnYxLlJld3JhcFJlc3BvbnNlIgOQAgESXwoPR2VuZXJhdGVEYXRhS2V5EiIubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXF1ZXN0GiMubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXNwb25zZSIDkAIBElQKDEJhdGNoRW5jcnlwdBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESVAoMQmF0Y2hEZWNyeXB0Eh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARJTCgtCYXRjaFJld3JhcBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESPgoEU2lnbhIXLm5vdmFrbXMudjEuU2lnblJlcXVlc3QaGC5ub3Zha21zLnYxLlNpZ25SZXNwb25zZSIDkAIBElYKDEdldFB1YmxpY0tleRIfLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACARJNCglHZXRTZWNyZXQSHC5ub3Zha21zLnYxLkdldFNlY3JldFJlcXVlc3QaHS5ub3Zha21zLnYxLkdldFNlY3JldFJlc3BvbnNlIgOQAgESUwoLTGlzdFNlY3JldHMSHi5ub3Zha21zLnYxLkxpc3RTZWNyZXRzUmVxdWVzdBofLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXNwb25zZSIDkAIBElMKC1Byb3ZlU2lnbmVyEh4ubm92YWttcy52MS5Qcm92ZVNpZ25lclJlcXVlc3QaHy5ub3Zha21zLnYxLlByb3ZlU2lnbmVyUmVzcG9uc2UiA5ACARJTCgtTaWduU2Nobm9ychIeLm5vdmFrbXMudjEuU2lnblNjaG5vcnJSZXF1ZXN0Gh8ubm92YWttcy52MS5TaWduU2Nobm9yclJlc3BvbnNlIgOQAgESWQoNR2V0U2Nobm9ycktleRIgLm5vdmFrbXMudjEuR2V0U2Nobm9ycktleVJlcXVlc3QaIS5ub3Zha21zLnYxLkdldFNjaG5vcnJLZXlSZXNwb25zZSIDkAIBElAKCkNvbXB1dGVNYWMSHS5ub3Zha21zLnYxLkNvbXB1dGVNYWNSZXF1ZXN0Gh4ubm92YWttcy52MS5Db21wdXRlTWFjUmVzcG9uc2UiA5ACARJNCglWZXJpZnlNYWMSHC5ub3Zha21zLnYxLlZlcmlmeU1hY1JlcXVlc3QaHS5ub3Zha21zLnYxLlZlcmlmeU1hY1Jlc3BvbnNlIgOQAgEycAoQUHVibGljS2V5U2VydmljZRJcCg9HZXRQdWJsaXNoZWRLZXkSIi5ub3Zha21zLnYxLkdldFB1Ymxpc2hlZEtleVJlcXVlc3QaIC5ub3Zha21zLnYxLkdldFB1YmxpY0tleVJlc3BvbnNlIgOQAgFiBnByb3RvMw", [file_novakms_v1_kms]);
+  fileDesc("ChVub3Zha21zL3YxL2tleXMucHJvdG8SCm5vdmFrbXMudjEiNwoKVmVyc2lvblJ1bhIVCg1maXJzdF92ZXJzaW9uGAEgASgNEhIKCmdlbmVyYXRpb24YAiABKA0ipAIKB0tleUluZm8SDAoEbmFtZRgBIAEoCRIhCgR0eXBlGAIgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhEKCWlzX3B1YmxpYxgDIAEoCBIWCg5uZXdlc3RfdmVyc2lvbhgEIAEoDRIeChZsb3dlc3RfZW5hYmxlZF92ZXJzaW9uGAUgASgNEhIKCmdlbmVyYXRpb24YBiABKA0SFwoPY3JlYXRlZF91bml4X21zGAcgASgEEhcKD2NoYW5nZWRfdW5peF9tcxgIIAEoBBIkCgRydW5zGAkgAygLMhYubm92YWttcy52MS5WZXJzaW9uUnVuEhcKD2VuYWJsZWRfdW5peF9tcxgKIAEoBBIYChBkaXNhYmxlZF91bml4X21zGAsgASgEIqABChBDcmVhdGVLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSIQoEdHlwZRgCIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIRCglpc19wdWJsaWMYAyABKAgSGwoTZXhwZWN0ZWRfcHVibGljX2tleRgEIAEoDBIUCgpnZW5lcmF0aW9uGAUgASgNSABCFQoTb3B0aW9uYWxfZ2VuZXJhdGlvbiJGChFDcmVhdGVLZXlSZXNwb25zZRIgCgNrZXkYASABKAsyEy5ub3Zha21zLnYxLktleUluZm8SDwoHY3JlYXRlZBgCIAEoCCIiChJEZXNjcmliZUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSJRChNEZXNjcmliZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbxIYChBzdXJ2aXZlZF91bml4X21zGAIgASgEIkQKD0xpc3RLZXlzUmVxdWVzdBINCgVhZnRlchgBIAEoCRINCgVsaW1pdBgCIAEoDRITCgtpbmNsdWRlX2FsbBgDIAEoCCJHChBMaXN0S2V5c1Jlc3BvbnNlEiEKBGtleXMYASADKAsyEy5ub3Zha21zLnYxLktleUluZm8SEAoIaGFzX21vcmUYAiABKAgiegoQUm90YXRlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGZyb21fdmVyc2lvbhgCIAEoDRIUCgpnZW5lcmF0aW9uGAMgASgNSAASFQoNY29uZmlybV9yZXVzZRgEIAEoCEIVChNvcHRpb25hbF9nZW5lcmF0aW9uIjUKEVJvdGF0ZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyIyChFEaXNhYmxlS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKA0iNgoSRGlzYWJsZUtleVJlc3BvbnNlEiAKA2tleRgBIAEoCzITLm5vdmFrbXMudjEuS2V5SW5mbyJbCg5FbmNyeXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXBsYWludGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSI2Cg9FbmNyeXB0UmVzcG9uc2USEgoKY2lwaGVydGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNIlwKDkRlY3J5cHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKY2lwaGVydGV4dBgCIAEoDBIXCg9hc3NvY2lhdGVkX2RhdGEYAyABKAwSDwoHdmVyc2lvbhgEIAEoDSI1Cg9EZWNyeXB0UmVzcG9uc2USEQoJcGxhaW50ZXh0GAEgASgMEg8KB3ZlcnNpb24YAiABKA0igQEKDVJld3JhcFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpjaXBoZXJ0ZXh0GAIgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgDIAEoDBIPCgd2ZXJzaW9uGAQgASgNEiQKBHJ1bnMYBSADKAsyFi5ub3Zha21zLnYxLlZlcnNpb25SdW4iNQoOUmV3cmFwUmVzcG9uc2USEgoKY2lwaGVydGV4dBgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNImAKFkdlbmVyYXRlRGF0YUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIOCgZsZW5ndGgYAiABKA0SFwoPYXNzb2NpYXRlZF9kYXRhGAMgASgMEg8KB3ZlcnNpb24YBCABKA0iUQoXR2VuZXJhdGVEYXRhS2V5UmVzcG9uc2USEQoJcGxhaW50ZXh0GAEgASgMEhIKCmNpcGhlcnRleHQYAiABKAwSDwoHdmVyc2lvbhgDIAEoDSI6ChBCYXRjaENpcGhlckVudHJ5Eg0KBWlucHV0GAEgASgMEhcKD2Fzc29jaWF0ZWRfZGF0YRgCIAEoDCKIAQoSQmF0Y2hDaXBoZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkSLQoHZW50cmllcxgCIAMoCzIcLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJFbnRyeRIPCgd2ZXJzaW9uGAMgASgNEiQKBHJ1bnMYBCADKAsyFi5ub3Zha21zLnYxLlZlcnNpb25SdW4iWgoPQmF0Y2hDaXBoZXJJdGVtEiYKBnN0YXR1cxgBIAEoCzIWLm5vdmFrbXMudjEuSXRlbVN0YXR1cxIOCgZvdXRwdXQYAiABKAwSDwoHdmVyc2lvbhgDIAEoDSJBChNCYXRjaENpcGhlclJlc3BvbnNlEioKBWl0ZW1zGAEgAygLMhsubm92YWttcy52MS5CYXRjaENpcGhlckl0ZW0iYwoLU2lnblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEg0KBWlucHV0GAMgASgMEhEKCWlzX2RpZ2VzdBgEIAEoCBITCgt3cmFwcGVkX2tleRgFIAEoDCJpCgxTaWduUmVzcG9uc2USEQoJc2lnbmF0dXJlGAEgASgMEg8KB3ZlcnNpb24YAiABKA0SIQoEdHlwZRgDIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRISCgpwdWJsaWNfa2V5GAQgASgMIkkKE0dldFB1YmxpY0tleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEhMKC3dyYXBwZWRfa2V5GAMgASgMIkcKFkdldFB1Ymxpc2hlZEtleVJlcXVlc3QSDgoGYXBwX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoDSL2AQoUR2V0UHVibGljS2V5UmVzcG9uc2USEAoIY2hhaW5faWQYASABKAQSFAoMa21zX3JlZ2lzdHJ5GAIgASgMEhIKCmdlbmVyYXRpb24YAyABKA0SDgoGYXBwX2lkGAQgASgEEgwKBG5hbWUYBSABKAkSIQoEdHlwZRgGIAEoDjITLm5vdmFrbXMudjEuS2V5VHlwZRIPCgd2ZXJzaW9uGAcgASgNEhIKCnB1YmxpY19rZXkYCCABKAwSEQoJc2lnbmF0dXJlGAkgASgMEgsKA3BlbRgKIAEoCRILCgNqd2sYCyABKAkSDwoHYWRkcmVzcxgMIAEoCSKBAQoSU2lnblNjaG5vcnJSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIOCgZkaWdlc3QYAyABKAwSEgoKaXNfdGFwcm9vdBgEIAEoCBITCgtzY3JpcHRfcm9vdBgFIAEoDBITCgt3cmFwcGVkX2tleRgGIAEoDCJhChNTaWduU2Nobm9yclJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDBIPCgd2ZXJzaW9uGAIgASgNEhIKCnB1YmxpY19rZXkYAyABKAwSEgoKeF9vbmx5X2tleRgEIAEoDCKgAQoUR2V0U2Nobm9ycktleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEhIKCmlzX3RhcHJvb3QYAyABKAgSEwoLc2NyaXB0X3Jvb3QYBCABKAwSKwoHbmV0d29yaxgFIAEoDjIaLm5vdmFrbXMudjEuQml0Y29pbk5ldHdvcmsSEwoLd3JhcHBlZF9rZXkYBiABKAwidAoVR2V0U2Nobm9ycktleVJlc3BvbnNlEg8KB3ZlcnNpb24YASABKA0SEgoKcHVibGljX2tleRgCIAEoDBISCgp4X29ubHlfa2V5GAMgASgMEhEKCWhhc19vZGRfeRgEIAEoCBIPCgdhZGRyZXNzGAUgASgJIkMKEUNvbXB1dGVNYWNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIPCgdtZXNzYWdlGAMgASgMIjIKEkNvbXB1dGVNYWNSZXNwb25zZRILCgNtYWMYASABKAwSDwoHdmVyc2lvbhgCIAEoDSJPChBWZXJpZnlNYWNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIPCgdtZXNzYWdlGAMgASgMEgsKA21hYxgEIAEoDCIkChFWZXJpZnlNYWNSZXNwb25zZRIPCgd2ZXJzaW9uGAEgASgNImMKClNlY3JldEluZm8SDAoEbmFtZRgBIAEoCRITCgt2YWx1ZV9ieXRlcxgCIAEoBBIOCgZzZXRfYnkYAyABKAwSDQoFb3duZXIYBCABKAwSEwoLc2V0X3VuaXhfbXMYBSABKAQiIAoQR2V0U2VjcmV0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkoKEUdldFNlY3JldFJlc3BvbnNlEg0KBXZhbHVlGAEgASgMEiYKBnNlY3JldBgCIAEoCzIWLm5vdmFrbXMudjEuU2VjcmV0SW5mbyIyChJMaXN0U2VjcmV0c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0iUAoTTGlzdFNlY3JldHNSZXNwb25zZRInCgdzZWNyZXRzGAEgAygLMhYubm92YWttcy52MS5TZWNyZXRJbmZvEhAKCGhhc19tb3JlGAIgASgIIjgKElByb3ZlU2lnbmVyUmVxdWVzdBISCgpnZW5lcmF0aW9uGAEgASgNEg4KBmFwcF9pZBgCIAEoBCIoChNQcm92ZVNpZ25lclJlc3BvbnNlEhEKCXNpZ25hdHVyZRgBIAEoDCJEChBFeHBvcnRLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoDRIRCglyZWNpcGllbnQYAyABKAkibQoRRXhwb3J0S2V5UmVzcG9uc2USEAoIYWdlX2ZpbGUYASABKAwSDwoHdmVyc2lvbhgCIAEoDRIhCgR0eXBlGAMgASgOMhMubm92YWttcy52MS5LZXlUeXBlEhIKCnB1YmxpY19rZXkYBCABKAwiPwoZR2V0SW1wb3J0UmVjaXBpZW50UmVxdWVzdBIOCgZhcHBfaWQYASABKAQSEgoKZ2VuZXJhdGlvbhgCIAEoDSJCChpHZXRJbXBvcnRSZWNpcGllbnRSZXNwb25zZRIRCglyZWNpcGllbnQYASABKAwSEQoJc2lnbmF0dXJlGAIgASgMKqsBCgdLZXlUeXBlEhgKFEtFWV9UWVBFX1VOU1BFQ0lGSUVEEAASGQoVS0VZX1RZUEVfWEFFU18yNTZfR0NNEAESFgoSS0VZX1RZUEVfU0VDUDI1NksxEAISFAoQS0VZX1RZUEVfRUQyNTUxORADEhEKDUtFWV9UWVBFX1AyNTYQBBIQCgxLRVlfVFlQRV9BR0UQBRIYChRLRVlfVFlQRV9ITUFDX1NIQTI1NhAGKoMBCg5CaXRjb2luTmV0d29yaxIbChdCSVRDT0lOX05FVFdPUktfTUFJTk5FVBAAEhsKF0JJVENPSU5fTkVUV09SS19URVNUTkVUEAESGgoWQklUQ09JTl9ORVRXT1JLX1NJR05FVBACEhsKF0JJVENPSU5fTkVUV09SS19SRUdURVNUEAMygw4KCktleVNlcnZpY2USTQoJQ3JlYXRlS2V5Ehwubm92YWttcy52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5DcmVhdGVLZXlSZXNwb25zZSIDkAICElMKC0Rlc2NyaWJlS2V5Eh4ubm92YWttcy52MS5EZXNjcmliZUtleVJlcXVlc3QaHy5ub3Zha21zLnYxLkRlc2NyaWJlS2V5UmVzcG9uc2UiA5ACARJKCghMaXN0S2V5cxIbLm5vdmFrbXMudjEuTGlzdEtleXNSZXF1ZXN0Ghwubm92YWttcy52MS5MaXN0S2V5c1Jlc3BvbnNlIgOQAgESSAoJUm90YXRlS2V5Ehwubm92YWttcy52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5Sb3RhdGVLZXlSZXNwb25zZRJQCgpEaXNhYmxlS2V5Eh0ubm92YWttcy52MS5EaXNhYmxlS2V5UmVxdWVzdBoeLm5vdmFrbXMudjEuRGlzYWJsZUtleVJlc3BvbnNlIgOQAgISRwoHRW5jcnlwdBIaLm5vdmFrbXMudjEuRW5jcnlwdFJlcXVlc3QaGy5ub3Zha21zLnYxLkVuY3J5cHRSZXNwb25zZSIDkAIBEkcKB0RlY3J5cHQSGi5ub3Zha21zLnYxLkRlY3J5cHRSZXF1ZXN0Ghsubm92YWttcy52MS5EZWNyeXB0UmVzcG9uc2UiA5ACARJECgZSZXdyYXASGS5ub3Zha21zLnYxLlJld3JhcFJlcXVlc3QaGi5ub3Zha21zLnYxLlJld3JhcFJlc3BvbnNlIgOQAgESXwoPR2VuZXJhdGVEYXRhS2V5EiIubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXF1ZXN0GiMubm92YWttcy52MS5HZW5lcmF0ZURhdGFLZXlSZXNwb25zZSIDkAIBElQKDEJhdGNoRW5jcnlwdBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESVAoMQmF0Y2hEZWNyeXB0Eh4ubm92YWttcy52MS5CYXRjaENpcGhlclJlcXVlc3QaHy5ub3Zha21zLnYxLkJhdGNoQ2lwaGVyUmVzcG9uc2UiA5ACARJTCgtCYXRjaFJld3JhcBIeLm5vdmFrbXMudjEuQmF0Y2hDaXBoZXJSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaENpcGhlclJlc3BvbnNlIgOQAgESPgoEU2lnbhIXLm5vdmFrbXMudjEuU2lnblJlcXVlc3QaGC5ub3Zha21zLnYxLlNpZ25SZXNwb25zZSIDkAIBElYKDEdldFB1YmxpY0tleRIfLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACARJNCglHZXRTZWNyZXQSHC5ub3Zha21zLnYxLkdldFNlY3JldFJlcXVlc3QaHS5ub3Zha21zLnYxLkdldFNlY3JldFJlc3BvbnNlIgOQAgESUwoLTGlzdFNlY3JldHMSHi5ub3Zha21zLnYxLkxpc3RTZWNyZXRzUmVxdWVzdBofLm5vdmFrbXMudjEuTGlzdFNlY3JldHNSZXNwb25zZSIDkAIBElMKC1Byb3ZlU2lnbmVyEh4ubm92YWttcy52MS5Qcm92ZVNpZ25lclJlcXVlc3QaHy5ub3Zha21zLnYxLlByb3ZlU2lnbmVyUmVzcG9uc2UiA5ACARJTCgtTaWduU2Nobm9ychIeLm5vdmFrbXMudjEuU2lnblNjaG5vcnJSZXF1ZXN0Gh8ubm92YWttcy52MS5TaWduU2Nobm9yclJlc3BvbnNlIgOQAgESWQoNR2V0U2Nobm9ycktleRIgLm5vdmFrbXMudjEuR2V0U2Nobm9ycktleVJlcXVlc3QaIS5ub3Zha21zLnYxLkdldFNjaG5vcnJLZXlSZXNwb25zZSIDkAIBElAKCkNvbXB1dGVNYWMSHS5ub3Zha21zLnYxLkNvbXB1dGVNYWNSZXF1ZXN0Gh4ubm92YWttcy52MS5Db21wdXRlTWFjUmVzcG9uc2UiA5ACARJNCglWZXJpZnlNYWMSHC5ub3Zha21zLnYxLlZlcmlmeU1hY1JlcXVlc3QaHS5ub3Zha21zLnYxLlZlcmlmeU1hY1Jlc3BvbnNlIgOQAgESTQoJRXhwb3J0S2V5Ehwubm92YWttcy52MS5FeHBvcnRLZXlSZXF1ZXN0Gh0ubm92YWttcy52MS5FeHBvcnRLZXlSZXNwb25zZSIDkAIBMtoBChBQdWJsaWNLZXlTZXJ2aWNlElwKD0dldFB1Ymxpc2hlZEtleRIiLm5vdmFrbXMudjEuR2V0UHVibGlzaGVkS2V5UmVxdWVzdBogLm5vdmFrbXMudjEuR2V0UHVibGljS2V5UmVzcG9uc2UiA5ACARJoChJHZXRJbXBvcnRSZWNpcGllbnQSJS5ub3Zha21zLnYxLkdldEltcG9ydFJlY2lwaWVudFJlcXVlc3QaJi5ub3Zha21zLnYxLkdldEltcG9ydFJlY2lwaWVudFJlc3BvbnNlIgOQAgFiBnByb3RvMw", [file_novakms_v1_kms]);
 
 /**
  * The versions from first_version up to the next run are derived from this generation of the master secret.
@@ -281,6 +286,13 @@ export type ListKeysRequest = Message<"novakms.v1.ListKeysRequest"> & {
    * @generated from field: uint32 limit = 2;
    */
   limit: number;
+
+  /**
+   * Begins the list with the names under .export/ and .import/, which clients up to release 0.5.0 cannot parse.
+   *
+   * @generated from field: bool include_all = 3;
+   */
+  includeAll: boolean;
 };
 
 /**
@@ -809,6 +821,14 @@ export type SignRequest = Message<"novakms.v1.SignRequest"> & {
    * @generated from field: bool is_digest = 4;
    */
   isDigest: boolean;
+
+  /**
+   * Required for a name under .import/, and refused for any other: the key, as an age file of at most 512 bytes for
+   * the import recipient of the key's generation. The agent takes it from the application file.
+   *
+   * @generated from field: bytes wrapped_key = 5;
+   */
+  wrappedKey: Uint8Array;
 };
 
 /**
@@ -868,6 +888,13 @@ export type GetPublicKeyRequest = Message<"novakms.v1.GetPublicKeyRequest"> & {
    * @generated from field: uint32 version = 2;
    */
   version: number;
+
+  /**
+   * As in SignRequest.
+   *
+   * @generated from field: bytes wrapped_key = 3;
+   */
+  wrappedKey: Uint8Array;
 };
 
 /**
@@ -955,7 +982,7 @@ export type GetPublicKeyResponse = Message<"novakms.v1.GetPublicKeyResponse"> & 
   publicKey: Uint8Array;
 
   /**
-   * The cluster's EIP-712 signature: r, s, v (27 or 28).
+   * The cluster's EIP-712 signature: r, s, v (27 or 28). Empty for an imported key, which somebody else has known.
    *
    * @generated from field: bytes signature = 9;
    */
@@ -1022,6 +1049,13 @@ export type SignSchnorrRequest = Message<"novakms.v1.SignSchnorrRequest"> & {
    * @generated from field: bytes script_root = 5;
    */
   scriptRoot: Uint8Array;
+
+  /**
+   * As in SignRequest.
+   *
+   * @generated from field: bytes wrapped_key = 6;
+   */
+  wrappedKey: Uint8Array;
 };
 
 /**
@@ -1097,6 +1131,13 @@ export type GetSchnorrKeyRequest = Message<"novakms.v1.GetSchnorrKeyRequest"> & 
    * @generated from field: novakms.v1.BitcoinNetwork network = 5;
    */
   network: BitcoinNetwork;
+
+  /**
+   * As in SignRequest.
+   *
+   * @generated from field: bytes wrapped_key = 6;
+   */
+  wrappedKey: Uint8Array;
 };
 
 /**
@@ -1432,6 +1473,121 @@ export const ProveSignerResponseSchema: GenMessage<ProveSignerResponse> = /*@__P
   messageDesc(file_novakms_v1_keys, 43);
 
 /**
+ * @generated from message novakms.v1.ExportKeyRequest
+ */
+export type ExportKeyRequest = Message<"novakms.v1.ExportKeyRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * An X25519 recipient of age, "age1...".
+   *
+   * @generated from field: string recipient = 3;
+   */
+  recipient: string;
+};
+
+/**
+ * Describes the message novakms.v1.ExportKeyRequest.
+ * Use `create(ExportKeyRequestSchema)` to create a new message.
+ */
+export const ExportKeyRequestSchema: GenMessage<ExportKeyRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 44);
+
+/**
+ * @generated from message novakms.v1.ExportKeyResponse
+ */
+export type ExportKeyResponse = Message<"novakms.v1.ExportKeyResponse"> & {
+  /**
+   * A binary age file. Its plaintext ends with a newline. SECP256K1: 0x and 64 hex digits. ED25519: Solana's key
+   * file, a JSON array of 64 numbers. P256: PKCS #8 in PEM.
+   *
+   * @generated from field: bytes age_file = 1;
+   */
+  ageFile: Uint8Array;
+
+  /**
+   * As in SignResponse.
+   *
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * @generated from field: novakms.v1.KeyType type = 3;
+   */
+  type: KeyType;
+
+  /**
+   * @generated from field: bytes public_key = 4;
+   */
+  publicKey: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.ExportKeyResponse.
+ * Use `create(ExportKeyResponseSchema)` to create a new message.
+ */
+export const ExportKeyResponseSchema: GenMessage<ExportKeyResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 45);
+
+/**
+ * @generated from message novakms.v1.GetImportRecipientRequest
+ */
+export type GetImportRecipientRequest = Message<"novakms.v1.GetImportRecipientRequest"> & {
+  /**
+   * @generated from field: uint64 app_id = 1;
+   */
+  appId: bigint;
+
+  /**
+   * @generated from field: uint32 generation = 2;
+   */
+  generation: number;
+};
+
+/**
+ * Describes the message novakms.v1.GetImportRecipientRequest.
+ * Use `create(GetImportRecipientRequestSchema)` to create a new message.
+ */
+export const GetImportRecipientRequestSchema: GenMessage<GetImportRecipientRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 46);
+
+/**
+ * @generated from message novakms.v1.GetImportRecipientResponse
+ */
+export type GetImportRecipientResponse = Message<"novakms.v1.GetImportRecipientResponse"> & {
+  /**
+   * An X25519 public key, 32 bytes.
+   *
+   * @generated from field: bytes recipient = 1;
+   */
+  recipient: Uint8Array;
+
+  /**
+   * The EIP-712 signature of that generation's statement signer: r, s, v (27 or 28). Verify it before you encrypt a
+   * key. docs/reference/named-keys.md has its types.
+   *
+   * @generated from field: bytes signature = 2;
+   */
+  signature: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.GetImportRecipientResponse.
+ * Use `create(GetImportRecipientResponseSchema)` to create a new message.
+ */
+export const GetImportRecipientResponseSchema: GenMessage<GetImportRecipientResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_keys, 47);
+
+/**
  * The numbers are inputs of the derivation. The names in comments appear in statements.
  *
  * @generated from enum novakms.v1.KeyType
@@ -1746,6 +1902,17 @@ export const KeyService: GenService<{
     input: typeof VerifyMacRequestSchema;
     output: typeof VerifyMacResponseSchema;
   },
+  /**
+   * Returns a private key, encrypted to a recipient that the application must have authenticated.
+   * FAILED_PRECONDITION unless the name begins with .export/. The version must be in the key's record, and enabled.
+   *
+   * @generated from rpc novakms.v1.KeyService.ExportKey
+   */
+  exportKey: {
+    methodKind: "unary";
+    input: typeof ExportKeyRequestSchema;
+    output: typeof ExportKeyResponseSchema;
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_novakms_v1_keys, 0);
 
@@ -1764,6 +1931,16 @@ export const PublicKeyService: GenService<{
     methodKind: "unary";
     input: typeof GetPublishedKeyRequestSchema;
     output: typeof GetPublicKeyResponseSchema;
+  },
+  /**
+   * Returns the age recipient to which an app's imported keys are encrypted.
+   *
+   * @generated from rpc novakms.v1.PublicKeyService.GetImportRecipient
+   */
+  getImportRecipient: {
+    methodKind: "unary";
+    input: typeof GetImportRecipientRequestSchema;
+    output: typeof GetImportRecipientResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_novakms_v1_keys, 1);

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKCBgoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwSHwoXc2VjcmV0X29yaWdpbl9zaWduYXR1cmUYNCABKAwSFAoMYXBwX3JlZ2lzdHJ5GDUgASgMEi4KDWNoYWluX3NvdXJjZXMYPCADKAsyFy5ub3Zha21zLnYxLkNoYWluU291cmNlEisKC2xvc3NfcmVwb3J0GEYgASgLMhYubm92YWttcy52MS5Mb3NzUmVwb3J0Ii4KCkxvc3NSZXBvcnQSIAoGbG9zc2VzGAEgAygLMhAubm92YWttcy52MS5Mb3NzIkoKBExvc3MSDQoFY2F1c2UYASABKAkSCgoCaWQYAiABKAQSDwoHdW5peF9tcxgDIAEoBBIWCg5iYWNrdXBfdW5peF9tcxgEIAEoBCJOCgtDaGFpblNvdXJjZRIMCgRob3N0GAEgASgJEg0KBXN0YXRlGAIgASgJEg4KBmRldGFpbBgDIAEoCRISCgpoZWFkX2Jsb2NrGAQgASgEIksKC0RlZ3JhZGF0aW9uEg0KBWNhdXNlGAEgASgJEg4KBmRldGFpbBgCIAEoCRINCgVmYWlscxgDIAEoCRIOCgZhY3Rpb24YBCABKAkiLAoKTGl2ZU1lbWJlchIOCgZ3YWxsZXQYASABKAwSDgoGYWdlX21zGAIgASgEIjYKD1N0YXRlbWVudFNpZ25lchISCgpnZW5lcmF0aW9uGAEgASgNEg8KB2FkZHJlc3MYAiABKAwiYgoPRGF0YVN0b3JlU3RhdHVzEhIKCm5hbWVzcGFjZXMYASABKAQSEgoKdG90YWxfa2V5cxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBBISCgp0b21ic3RvbmVzGAQgASgEIhIKEExpc3ROb2Rlc1JlcXVlc3QiXQoETm9kZRIOCgZ3YWxsZXQYASABKAwSEwoLaW5zdGFuY2VfaWQYAiABKAQSEgoKdmVyc2lvbl9pZBgDIAEoBBILCgN1cmwYBCABKAkSDwoHaXNfc2VsZhgFIAEoCCI0ChFMaXN0Tm9kZXNSZXNwb25zZRIfCgVub2RlcxgBIAMoCzIQLm5vdmFrbXMudjEuTm9kZSImChVHZXRBdHRlc3RhdGlvblJlcXVlc3QSDQoFbm9uY2UYASABKAwiKgoWR2V0QXR0ZXN0YXRpb25SZXNwb25zZRIQCghkb2N1bWVudBgBIAEoDCI2Cg1BdHRlc3RSZXF1ZXN0EhAKCGRvY3VtZW50GAEgASgMEhMKC2xpZmV0aW1lX21zGAIgASgNIkkKDkF0dGVzdFJlc3BvbnNlEg4KBnRpY2tldBgBIAEoDBITCgtsaWZldGltZV9tcxgCIAEoDRISCgpncmFudF9oYXNoGAMgASgMMs8CCgtOb2RlU2VydmljZRJNCglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlIgOQAgESTQoJTGlzdE5vZGVzEhwubm92YWttcy52MS5MaXN0Tm9kZXNSZXF1ZXN0Gh0ubm92YWttcy52MS5MaXN0Tm9kZXNSZXNwb25zZSIDkAIBElwKDkdldEF0dGVzdGF0aW9uEiEubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlcXVlc3QaIi5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVzcG9uc2UiA5ACARJECgZBdHRlc3QSGS5ub3Zha21zLnYxLkF0dGVzdFJlcXVlc3QaGi5ub3Zha21zLnYxLkF0dGVzdFJlc3BvbnNlIgOQAgFiBnByb3RvMw");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKxBgoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXISDQoFY2F1c2UYKCABKAkSFQoNc2VjcmV0X29yaWdpbhgyIAEoCRIUCgxzZWNyZXRfZ2l2ZXIYMyABKAwSHwoXc2VjcmV0X29yaWdpbl9zaWduYXR1cmUYNCABKAwSFAoMYXBwX3JlZ2lzdHJ5GDUgASgMEi4KDWNoYWluX3NvdXJjZXMYPCADKAsyFy5ub3Zha21zLnYxLkNoYWluU291cmNlEisKC2xvc3NfcmVwb3J0GEYgASgLMhYubm92YWttcy52MS5Mb3NzUmVwb3J0Ei0KDHZvdGVyX3JlcG9ydBhQIAEoCzIXLm5vdmFrbXMudjEuVm90ZXJSZXBvcnQiRQoLVm90ZXJSZXBvcnQSDgoGdm90ZXJzGAEgAygMEhEKCWlzX3ZvdGluZxgCIAEoCBITCgtyZWFjaGVzX2FsbBgDIAEoCCIuCgpMb3NzUmVwb3J0EiAKBmxvc3NlcxgBIAMoCzIQLm5vdmFrbXMudjEuTG9zcyJKCgRMb3NzEg0KBWNhdXNlGAEgASgJEgoKAmlkGAIgASgEEg8KB3VuaXhfbXMYAyABKAQSFgoOYmFja3VwX3VuaXhfbXMYBCABKAQiTgoLQ2hhaW5Tb3VyY2USDAoEaG9zdBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZkZXRhaWwYAyABKAkSEgoKaGVhZF9ibG9jaxgEIAEoBCJLCgtEZWdyYWRhdGlvbhINCgVjYXVzZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSDQoFZmFpbHMYAyABKAkSDgoGYWN0aW9uGAQgASgJIiwKCkxpdmVNZW1iZXISDgoGd2FsbGV0GAEgASgMEg4KBmFnZV9tcxgCIAEoBCI2Cg9TdGF0ZW1lbnRTaWduZXISEgoKZ2VuZXJhdGlvbhgBIAEoDRIPCgdhZGRyZXNzGAIgASgMImIKD0RhdGFTdG9yZVN0YXR1cxISCgpuYW1lc3BhY2VzGAEgASgEEhIKCnRvdGFsX2tleXMYAiABKAQSEwoLdG90YWxfYnl0ZXMYAyABKAQSEgoKdG9tYnN0b25lcxgEIAEoBCISChBMaXN0Tm9kZXNSZXF1ZXN0Il0KBE5vZGUSDgoGd2FsbGV0GAEgASgMEhMKC2luc3RhbmNlX2lkGAIgASgEEhIKCnZlcnNpb25faWQYAyABKAQSCwoDdXJsGAQgASgJEg8KB2lzX3NlbGYYBSABKAgiNAoRTGlzdE5vZGVzUmVzcG9uc2USHwoFbm9kZXMYASADKAsyEC5ub3Zha21zLnYxLk5vZGUiJgoVR2V0QXR0ZXN0YXRpb25SZXF1ZXN0Eg0KBW5vbmNlGAEgASgMIioKFkdldEF0dGVzdGF0aW9uUmVzcG9uc2USEAoIZG9jdW1lbnQYASABKAwiNgoNQXR0ZXN0UmVxdWVzdBIQCghkb2N1bWVudBgBIAEoDBITCgtsaWZldGltZV9tcxgCIAEoDSJJCg5BdHRlc3RSZXNwb25zZRIOCgZ0aWNrZXQYASABKAwSEwoLbGlmZXRpbWVfbXMYAiABKA0SEgoKZ3JhbnRfaGFzaBgDIAEoDDLPAgoLTm9kZVNlcnZpY2USTQoJR2V0U3RhdHVzEhwubm92YWttcy52MS5HZXRTdGF0dXNSZXF1ZXN0Gh0ubm92YWttcy52MS5HZXRTdGF0dXNSZXNwb25zZSIDkAIBEk0KCUxpc3ROb2RlcxIcLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVxdWVzdBodLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVzcG9uc2UiA5ACARJcCg5HZXRBdHRlc3RhdGlvbhIhLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXF1ZXN0GiIubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlc3BvbnNlIgOQAgESRAoGQXR0ZXN0Ehkubm92YWttcy52MS5BdHRlc3RSZXF1ZXN0Ghoubm92YWttcy52MS5BdHRlc3RSZXNwb25zZSIDkAIBYgZwcm90bzM");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -213,6 +213,13 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
    * @generated from field: novakms.v1.LossReport loss_report = 70;
    */
   lossReport?: LossReport;
+
+  /**
+   * Absent if the node does not serve or has no voter set, and up to release 0.5.0.
+   *
+   * @generated from field: novakms.v1.VoterReport voter_report = 80;
+   */
+  voterReport?: VoterReport;
 };
 
 /**
@@ -221,6 +228,41 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
  */
 export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_node, 1);
+
+/**
+ * The node's view of the voter set. Unlike /status, the node's host cannot alter it.
+ *
+ * @generated from message novakms.v1.VoterReport
+ */
+export type VoterReport = Message<"novakms.v1.VoterReport"> & {
+  /**
+   * The wallet of each voter, 20 bytes.
+   *
+   * @generated from field: repeated bytes voters = 1;
+   */
+  voters: Uint8Array[];
+
+  /**
+   * Whether this node is a voter, has the previous set's data, and reaches a majority.
+   *
+   * @generated from field: bool is_voting = 2;
+   */
+  isVoting: boolean;
+
+  /**
+   * Whether its latest pull from every other voter has succeeded.
+   *
+   * @generated from field: bool reaches_all = 3;
+   */
+  reachesAll: boolean;
+};
+
+/**
+ * Describes the message novakms.v1.VoterReport.
+ * Use `create(VoterReportSchema)` to create a new message.
+ */
+export const VoterReportSchema: GenMessage<VoterReport> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 2);
 
 /**
  * The occasions on which the cluster may have lost acknowledged writes. Believe it only of a node that has proved
@@ -242,7 +284,7 @@ export type LossReport = Message<"novakms.v1.LossReport"> & {
  * Use `create(LossReportSchema)` to create a new message.
  */
 export const LossReportSchema: GenMessage<LossReport> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 2);
+  messageDesc(file_novakms_v1_node, 3);
 
 /**
  * @generated from message novakms.v1.Loss
@@ -283,7 +325,7 @@ export type Loss = Message<"novakms.v1.Loss"> & {
  * Use `create(LossSchema)` to create a new message.
  */
 export const LossSchema: GenMessage<Loss> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 3);
+  messageDesc(file_novakms_v1_node, 4);
 
 /**
  * An RPC server whose responses the node counts as votes.
@@ -323,7 +365,7 @@ export type ChainSource = Message<"novakms.v1.ChainSource"> & {
  * Use `create(ChainSourceSchema)` to create a new message.
  */
 export const ChainSourceSchema: GenMessage<ChainSource> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 4);
+  messageDesc(file_novakms_v1_node, 5);
 
 /**
  * @generated from message novakms.v1.Degradation
@@ -361,7 +403,7 @@ export type Degradation = Message<"novakms.v1.Degradation"> & {
  * Use `create(DegradationSchema)` to create a new message.
  */
 export const DegradationSchema: GenMessage<Degradation> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 5);
+  messageDesc(file_novakms_v1_node, 6);
 
 /**
  * @generated from message novakms.v1.LiveMember
@@ -385,7 +427,7 @@ export type LiveMember = Message<"novakms.v1.LiveMember"> & {
  * Use `create(LiveMemberSchema)` to create a new message.
  */
 export const LiveMemberSchema: GenMessage<LiveMember> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 6);
+  messageDesc(file_novakms_v1_node, 7);
 
 /**
  * @generated from message novakms.v1.StatementSigner
@@ -409,7 +451,7 @@ export type StatementSigner = Message<"novakms.v1.StatementSigner"> & {
  * Use `create(StatementSignerSchema)` to create a new message.
  */
 export const StatementSignerSchema: GenMessage<StatementSigner> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 7);
+  messageDesc(file_novakms_v1_node, 8);
 
 /**
  * @generated from message novakms.v1.DataStoreStatus
@@ -445,7 +487,7 @@ export type DataStoreStatus = Message<"novakms.v1.DataStoreStatus"> & {
  * Use `create(DataStoreStatusSchema)` to create a new message.
  */
 export const DataStoreStatusSchema: GenMessage<DataStoreStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 8);
+  messageDesc(file_novakms_v1_node, 9);
 
 /**
  * @generated from message novakms.v1.ListNodesRequest
@@ -458,7 +500,7 @@ export type ListNodesRequest = Message<"novakms.v1.ListNodesRequest"> & {
  * Use `create(ListNodesRequestSchema)` to create a new message.
  */
 export const ListNodesRequestSchema: GenMessage<ListNodesRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 9);
+  messageDesc(file_novakms_v1_node, 10);
 
 /**
  * @generated from message novakms.v1.Node
@@ -497,7 +539,7 @@ export type Node = Message<"novakms.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 10);
+  messageDesc(file_novakms_v1_node, 11);
 
 /**
  * @generated from message novakms.v1.ListNodesResponse
@@ -514,7 +556,7 @@ export type ListNodesResponse = Message<"novakms.v1.ListNodesResponse"> & {
  * Use `create(ListNodesResponseSchema)` to create a new message.
  */
 export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 11);
+  messageDesc(file_novakms_v1_node, 12);
 
 /**
  * @generated from message novakms.v1.GetAttestationRequest
@@ -534,7 +576,7 @@ export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> 
  * Use `create(GetAttestationRequestSchema)` to create a new message.
  */
 export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 12);
+  messageDesc(file_novakms_v1_node, 13);
 
 /**
  * @generated from message novakms.v1.GetAttestationResponse
@@ -553,7 +595,7 @@ export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"
  * Use `create(GetAttestationResponseSchema)` to create a new message.
  */
 export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 13);
+  messageDesc(file_novakms_v1_node, 14);
 
 /**
  * @generated from message novakms.v1.AttestRequest
@@ -581,7 +623,7 @@ export type AttestRequest = Message<"novakms.v1.AttestRequest"> & {
  * Use `create(AttestRequestSchema)` to create a new message.
  */
 export const AttestRequestSchema: GenMessage<AttestRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 14);
+  messageDesc(file_novakms_v1_node, 15);
 
 /**
  * @generated from message novakms.v1.AttestResponse
@@ -614,7 +656,7 @@ export type AttestResponse = Message<"novakms.v1.AttestResponse"> & {
  * Use `create(AttestResponseSchema)` to create a new message.
  */
 export const AttestResponseSchema: GenMessage<AttestResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 15);
+  messageDesc(file_novakms_v1_node, 16);
 
 /**
  * @generated from service novakms.v1.NodeService
