@@ -119,7 +119,7 @@ ENTRYPOINT ["/usr/local/bin/nova-runtime", "/usr/local/bin/nova-kms"]
 FROM scratch
 COPY --from=build /image/ /
 # The platform's runtime relays every connection, and has descriptors for about 500 of them. This limit applies
-# twice: to HTTP connections and to TLS sessions. See docs/operators/image.md, "Connections".
+# twice: to HTTP connections and to TLS sessions. See docs/platform/image.md, "Connections".
 ENV NODE_CONNECTIONS_MAX=192
 WORKDIR /
 EXPOSE 8000 8443

@@ -447,7 +447,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not know its runtime's encryption scheme"
           description: "Applications that are built with this runtime cannot prove their enclave key."
-          runbook: docs/operators/runbooks/runtime-scheme.md
+          runbook: docs/platform/runbooks/runtime-scheme.md
 
   - name: nova-kms-recovery
     rules:
@@ -590,7 +590,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot finish the takeover"
           description: "Do not stop or terminate an old node. takeover.note in /status has the reason."
-          runbook: docs/operators/runbooks/takeover-blocked.md
+          runbook: docs/platform/runbooks/takeover-blocked.md
       - alert: NovaKmsTakeoverStalled
         expr: nova_kms_takeover_under_way == 1 and on (job, instance) nova_kms_takeover_nodes{state="active"} == 0
         for: 10m
@@ -599,7 +599,7 @@ groups:
         annotations:
           summary: "The old nodes are stopped, and {{ $labels.instance }} still serves no data"
           description: "Applications cannot read or write. See takeover in /status."
-          runbook: docs/operators/runbooks/takeover-blocked.md
+          runbook: docs/platform/runbooks/takeover-blocked.md
       - alert: NovaKmsTakeoverWalletConflict
         expr: nova_kms_takeover_wallet_conflicts > 0
         labels:
@@ -607,7 +607,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found two wallets under one name on the old nodes"
           description: "Both wallets are kept. Tell the owner of each app in takeover.wallet_conflicts of /status."
-          runbook: docs/operators/runbooks/takeover-blocked.md
+          runbook: docs/platform/runbooks/takeover-blocked.md
 
   - name: nova-kms-calls
     rules:

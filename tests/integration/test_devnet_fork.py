@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/devnet fork, and its resolution by "Both hashes are in your record" in
-docs/operators/runbooks/generations.md. Nodes 1 and 2 use generation 2, and node 3 uses generation 1."""
+docs/older/forks.md. Nodes 1 and 2 use generation 2, and node 3 uses generation 1."""
 import functools
 import json
 import pathlib

@@ -11,6 +11,9 @@ import pytest
 from harness import ROOT
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
+RELEASED = "docs/released-pages.txt"
+MAIN_PATH = re.compile(r"README\.md|docs/(concepts|verify|operators/.*|reference/security)\.md")
+CHAPTERS = "docs/platform/", "docs/older/"
 
 
 def anchors(text: str) -> set[str]:
@@ -31,6 +34,15 @@ def references(name: str, text: str) -> list[str]:
             if not re.match(r"[a-z]+:", link):
                 found.append(name + link if link[0] == "#" else f"{Path(name).parent}/{link}")
     return found
+
+
+def linked_pages(name: str, text: str) -> set[str]:
+    return {os.path.normpath(reference.partition("#")[0]) for reference in references(name, text)}
+
+
+def moved(files: dict[str, str]) -> set[str]:
+    """The pages that only forward the readers of a released program's message."""
+    return {name for name, text in files.items() if text.startswith("# Moved: ")}
 
 
 def broken_references(files: dict[str, str]) -> list[str]:
@@ -75,7 +87,24 @@ def test_the_indexes_list_every_page(tracked: dict[str, str]) -> None:
     """Runbooks have an index of their own."""
     indexes = "README.md", "docs/README.md", "docs/operators/runbooks/README.md"
     listed = {os.path.normpath(path) for name in indexes for path in references(name, tracked[name])}
-    assert {name for name in tracked if re.fullmatch(r"docs/.*\.md", name)} - listed == set()
+    assert {name for name in tracked if re.fullmatch(r"docs/.*\.md", name)} - listed == moved(tracked)
+
+
+def test_only_released_programs_lead_to_a_forwarding_page(tracked: dict[str, str]) -> None:
+    """The first test of this file checks that each of their pages and anchors exists."""
+    forwarding = moved(tracked)
+    assert forwarding <= linked_pages(RELEASED, tracked[RELEASED])
+    assert all(linked_pages(name, tracked[name]) for name in forwarding)
+    assert [(name, page) for name, text in tracked.items() if name.endswith(".md")
+            for page in linked_pages(name, text) & forwarding] == []
+
+
+def test_the_main_path_needs_neither_chapter(tracked: dict[str, str]) -> None:
+    """Only a block quote, which sends other readers away, may link to the chapters."""
+    pages = set(filter(MAIN_PATH.fullmatch, tracked)) - moved(tracked)
+    assert [(name, page) for name in sorted(pages)
+            for page in linked_pages(name, re.sub(r"(?m)^ *>.*", "", tracked[name]))
+            if page.startswith(CHAPTERS)] == []
 
 
 # What the security model says that a party cannot do, and the tests that attempt it.
@@ -113,7 +142,7 @@ PROTECTIONS = {
     "act with fewer custodians": [
         "test_recovery.py::test_two_of_three_never_suffice",
         "test_approval.py::test_a_withdrawal_holds_on_a_partitioned_node"],
-    "read or alter other calls": [
+    "read or alter calls": [
         "test_hostile_proxy.py::test_the_proxy_sees_identities_but_no_data",
         "test_hostile_proxy.py::test_tampering_is_detected",
         "test_cluster.py::test_no_secret_in_a_log"],
@@ -140,8 +169,8 @@ PROTECTIONS = {
 
 
 def test_each_claimed_protection_has_a_test_that_exists() -> None:
-    page = (ROOT / "docs/reference/security.md").read_text()
-    section = page.split("## Who can still do what")[1].split("\n## ")[0]
+    pages = [(ROOT / "docs" / part / "security.md").read_text() for part in ("reference", "platform")]
+    section = "".join(page.split("## Who can still do what")[1].split("\n## ")[0] for page in pages)
     table = "".join(re.findall(r"(?m)^\|.*", section))
     claims = "; ".join(re.findall(r"(?i)cannot ([^.|]*)", table))
     assert set(claims.split("; ")) == set(PROTECTIONS)

@@ -189,7 +189,7 @@ def test_the_generated_pages_are_current():
 
 def test_security_page_warns_of_the_runtime_log():
     """No node can prevent this leak, so the manual's warning and its remedy are the only protection."""
-    page = (harness.ROOT / "docs/reference/security.md").read_text()
+    page = (harness.ROOT / "docs/platform/security.md").read_text()
     section = " ".join(page.split("\n### The runtime logs written values\n")[1].split("\n#")[0].split())
     assert "The runtime's KMS client logs each request before it encrypts it" in section
     assert "| a written value and its key | yes" in section

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts and runs the commands of docs/operators/plain-nitro.md, in order, on one cluster of
-`tools/devnet up --plain`. The page supplies every command, and the guides every transaction. The devnet
+"""Counts and runs the commands of the operators' main pages, in order, on one cluster of
+`tools/devnet up --plain`. The pages supply every command, and the guides every transaction. The devnet
 stands in for the hosts and the image's build."""
 import contextlib
 import json
@@ -30,17 +30,28 @@ from lifecycle_net import SETTINGS, EagerChain
 from test_doctor import read_until
 from test_procedures import commands_in
 
-PAGE = ROOT / "docs/operators/plain-nitro.md"
+# Each procedure's page in docs/operators, its first heading, and the heading after its end.
+PROCEDURES = {"Deploy": ("deployment", "## Step 2", "## Step 6"),
+              "Shares": ("deployment", "### Shares", "### Backups"),
+              "Backups": ("deployment", "### Backups", "## "),
+              "Upgrade": ("upgrade", "## Upgrade", "## "),
+              "Replace or restart a node": ("cluster", "## Replace or restart a node", "## "),
+              "Recover from a total loss": ("recovery", "## Recover the cluster", "## ")}
 CUSTODIANS = 1, 2, 3, 4, 5
 NOT_RUN = ("git ", "ninja ", "editor ", "sudo tools/release/", "tools/host/self-test ",
-           "tools/host/enclaves list ")
-CONFIRMED = "novakmsctl (approve|recovery give|restore)"
+           "tools/host/enclaves list ", "crontab ")
+CONFIRMED = "novakmsctl (approve|recovery give|request sign|restore)"
 BACKUP = "novakmsctl backup kms.backup --identity backup.key --permission permission"
 OTHER_WALLET = "0x" + "11" * 20
 
 
-def commands(heading: str) -> list[tuple[str, str]]:
-    return commands_in(PAGE.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0])
+def page(name: str) -> str:
+    return (ROOT / f"docs/operators/{name}.md").read_text()
+
+
+def commands(procedure: str) -> list[tuple[str, str]]:
+    name, start, end = PROCEDURES[procedure]
+    return commands_in(page(name).split("\n" + start)[1].split("\n" + end)[0])
 
 
 def open_terminal(stack: contextlib.ExitStack) -> list[Any]:
@@ -179,8 +190,14 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
 def test_the_page_has_few_commands() -> None:
     assert [who for who, _ in commands("Deploy")] == ["operator"] * 10
     assert sum(len(CUSTODIANS) if who == "custodian" else 1 for who, _ in commands("Upgrade")) == 22
-    assert not re.search("git (commit|merge|pull|push)", PAGE.read_text())
-    assert not re.search(r"[;&|`]|\$\(", "".join(line for _, line in commands_in(PAGE.read_text())))
+    text = "".join(page(name) for name, _, _ in PROCEDURES.values())
+    assert not re.search("git (commit|merge|pull|push)", text)
+    assert not re.search(r"[;&|`]|\$\(", "".join(line for _, line in commands_in(text)))
+
+
+def test_a_custodian_has_one_page_with_the_commands_of_the_others() -> None:
+    asked = {line for name in PROCEDURES for who, line in commands(name) if who == "custodian"}
+    assert asked == {line for _, line in commands_in(page("custodian"))}
 
 
 def test_an_enclave_that_fails_a_check_is_in_no_transaction(reader: Reader,
@@ -240,12 +257,15 @@ def test_deployment(reader: Reader) -> None:
         assert reader.cast(iter(printed.splitlines())) == ["Send"] + ["Register", "Send"] * 2
         reader.until(reader.take(), "No problem was found")
         assert "cast send" not in reader.run(line)
-    with reader.reading("Shares and backups"):
+    with reader.reading("Shares"):
         for _ in range(2):
             reader.custodians(CUSTODIANS)
-    wallet = reader.run("novakmsctl identity new backup.key").split()[0]
-    reader.run(f"novakmsctl permit {wallet} --ttl 90d --identity owner.key --out permission")
-    reader.until(BACKUP + " --json", '"hash"')
+    with reader.reading("Backups"):
+        reader.values["0xBACKUP_WALLET"] = reader.run(reader.take()).split()[0]
+        for who in "operator", "signer", "operator":
+            reader.run(reader.take(who))
+        reader.until(reader.take() + " --json", '"hash"')
+        reader.until(reader.take(), "No problem was found")
     reader.signer = reader.statement_signer()
 
 

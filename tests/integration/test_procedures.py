@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts and runs the commands of five operators' pages, in order, on one cluster with approval on and a
+"""Counts and runs the commands of the platform's pages, in order, on one cluster with approval on and a
 Safe as the owner. The pages supply every command; the tests supply the platform and the placeholders."""
 import argparse
 import contextlib
@@ -25,7 +25,7 @@ from lifecycle_net import SETTINGS, EagerChain, LightDevnet
 from test_doctor import read_until
 
 LIMITS = {"deployment": 15, "upgrade": 7, "runbooks/custodian-leaves": 9, "recovery": 6}
-LAST_STEP_ROTATES = "[Rotate the master secret](../rotation.md#rotate)"
+LAST_STEP_ROTATES = "[Rotate the master secret](../../operators/rotation.md#rotate)"
 SYNC = "novakmsctl custodian sync"
 NOT_RUN = "git ", "crontab "  # They count, but would change this machine.
 CONFIRMED = "novakmsctl (approve|request sign|recovery give|(restore|rotate) .*--submit)"
@@ -40,9 +40,9 @@ def commands_in(text: str) -> list[tuple[str, str]]:
             for line in block.splitlines()]
 
 
-def commands(page: str) -> list[tuple[str, str]]:
-    text = (ROOT / f"docs/operators/{page}.md").read_text()
-    return commands_in(text) + (commands("rotation") if LAST_STEP_ROTATES in text else [])
+def commands(page: str, chapter: str = "platform") -> list[tuple[str, str]]:
+    text = (ROOT / f"docs/{chapter}/{page}.md").read_text()
+    return commands_in(text) + (commands("rotation", "operators") if LAST_STEP_ROTATES in text else [])
 
 
 class Reader(LightDevnet):
@@ -191,7 +191,7 @@ class Reader(LightDevnet):
             self.state[field] = self.values[name] = deployed_addresses(self.type())[0]
         self.configure_build()
         self.type()
-        data, = re.findall(r"the data `(\w+)`", (ROOT / "docs/operators/deployment.md").read_text())
+        data, = re.findall(r"the data `(\w+)`", (ROOT / "docs/platform/deployment.md").read_text())
         self.safe.execute({"to": self.state["kms_registry"], "value": "0", "data": data})
         self.impersonate(self.safe.address)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ways to sign of docs/operators/deployment.md: a key on a development node, and a real Safe."""
+"""The ways to sign of docs/operators/signing.md: a key on a development node, and a real Safe."""
 import json
 import pathlib
 import shlex

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A plain cluster of release 0.5.0 follows "Adopt strict on" in docs/operators/rotation.md, and is then
+"""A plain cluster of release 0.5.0 follows "Adopt strict on" in docs/older/adopt.md, and is then
 recovered. Its line is 0, 2 and 4; generation 1 is detached, and entry 3 was skipped. NOVA_OLD_NODE names
 that release's nova-kms."""
 import json

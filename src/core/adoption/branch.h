@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides when a build without "strict on" accepts a generation of another branch
- * (docs/reference/generations.md#branches). Pure; any thread. */
+ * (docs/older/branches.md). Pure; any thread. */
 #pragma once
 
 #include "adoption/generation.h"

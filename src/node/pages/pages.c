@@ -166,7 +166,7 @@ __attribute__((noinline)) static json_t *degraded_array(const struct http_node *
  * - degraded: one entry for each `cause` for which calls fail or are about to, with the texts `detail`, `fails` and
  *   `action` (docs/operators/monitoring.md#a-degraded-node)
  * - version, uptime_seconds: the release, and the time since the start
- * - takeover: null, or the progress of a takeover (docs/operators/takeover.md#progress)
+ * - takeover: null, or the progress of a takeover (docs/platform/takeover.md#progress)
  * - approval: null unless approval is on
  * - attestation: null on a development node */
 static void write_status(const struct http_node *node, const struct state_snapshot *now,

@@ -47,9 +47,9 @@ void http_write_tee_key(const struct state_tee_key *tee_key, struct http_text *b
 
 /* Fields of tee_key in /status:
  * - is_required: `NODE_REQUIRE_TEE_KEY`
- * - runtime_scheme: the runtime's encryption scheme (docs/operators/runbooks/runtime-scheme.md)
+ * - runtime_scheme: the runtime's encryption scheme (docs/platform/runbooks/runtime-scheme.md)
  * - unproven: the applications that did not prove their enclave key: `app_id` (a string), and `open` and `total`
- *   connections (docs/operators/upgrade.md#require-the-enclave-key) */
+ *   connections (docs/platform/upgrade.md#require-the-enclave-key) */
 json_t *http_tee_key_object(const struct state_tee_key *tee_key) {
     static const char *const schemes[] = { [STATE_SCHEME_UNCHECKED] = "unchecked",
                                            [STATE_SCHEME_KNOWN] = "known",
@@ -76,7 +76,7 @@ void http_write_tee_key_notice(const struct state_tee_key *tee_key, struct http_
             "<h2>Unknown encryption scheme</h2>\n<div class=\"card note\"><p>This node does not "
             "know how its enclave runtime encrypts. Applications on the same runtime cannot prove "
             "their enclave key, and those on an earlier runtime cannot use this node's HTTP API. "
-            "See <code>docs/operators/runbooks/runtime-scheme.md</code>.</p></div>\n");
+            "See <code>docs/platform/runbooks/runtime-scheme.md</code>.</p></div>\n");
     }
     if (tee_key->app_count == 0) {
         return;

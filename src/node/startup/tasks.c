@@ -120,7 +120,7 @@ static void check_scheme(struct tasks *tasks, const struct envelope_public *odyn
     if (rc.err != E_OK) {
         status_complete(&why, rc);
         /* Event identity.scheme: The runtime's encryption scheme is unknown, or could not be checked. See
-         * docs/operators/runbooks/runtime-scheme.md. */
+         * docs/platform/runbooks/runtime-scheme.md. */
         LOG(WARN, "identity.scheme", "%s reason=\"cannot decrypt a test message from Odyn: %s\"",
             is_unknown ? "unknown" : "unchecked", why.text);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The *rule* of a build with "strict on" (docs/operators/rotation.md#adopt-strict-on), as one word that a custodian
+/* The *rule* of a build with "strict on" (docs/verify.md#check-a-rule), as one word that a custodian
  * copies from the verifier: PIN,REVIEWED[,DETACHED]..., where PIN may be "none". No I/O. One thread. */
 #pragma once
 
