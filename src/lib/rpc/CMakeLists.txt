@@ -1,7 +1,7 @@
 nova_module(rpc
-  SOURCES call.c caller.c channel.c channel_calls.c channel_link.c deadline.c detect.c flow.c
-    frames.c grpc.c h2.c link.c placement.c plain.c pool.c server.c session.c shared.c stats.c
-    stream.c visitors.c worker.c
+  SOURCES call.c caller.c channel.c channel_calls.c channel_link.c channel_screen.c deadline.c
+    detect.c flow.c frames.c grpc.c h2.c link.c placement.c plain.c pool.c server.c session.c
+    shared.c stats.c stream.c visitors.c worker.c
   MODULES base crypto wire net
   LIBRARIES Nghttp2::Nghttp2 ProtobufC::ProtobufC Threads::Threads Uv::Uv)
 if(NOVA_ANALYZE)

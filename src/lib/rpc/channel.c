@@ -150,7 +150,7 @@ static void on_timer(uv_timer_t *timer) {
     }
     check_deadlines(c, now_ms);
     if (c->current != NULL) {
-        arm_if(c, channel_link_end_screening(c->current, now_ms));
+        arm_if(c, channel_screen_expire(c->current, now_ms));
         arm_if(c, channel_link_end_doubt(c->current, now_ms));
     }
     if (c->current != NULL) {
@@ -413,7 +413,8 @@ size_t rpc_channel_call_count(const struct rpc_channel *c) {
 }
 
 bool rpc_channel_is_connected(const struct rpc_channel *c) {
-    return c->current != NULL && c->current->is_open && !net_conn_is_closing(c->current->conn);
+    return c->current != NULL && channel_link_has_opened(c->current) &&
+           !net_conn_is_closing(c->current->conn);
 }
 
 bool rpc_channel_is_draining(const struct rpc_channel *c) {
@@ -477,7 +478,7 @@ void rpc_channel_set_tls(struct rpc_channel *c, struct tls_config *tls) {
 }
 
 void rpc_channel_reconnect(struct rpc_channel *c) {
-    if (c->current != NULL && c->current->is_open) {
+    if (c->current != NULL && channel_link_has_opened(c->current)) {
         channel_link_drain(c->current);
         want_link(c);
     }
@@ -489,7 +490,7 @@ void rpc_channel_recheck(struct rpc_channel *c) {
     if (link == NULL || net_conn_is_closing(link->conn)) {
         return;
     }
-    if (!link->is_open) { /* It may have passed the earlier check. */
+    if (!channel_link_has_opened(link)) { /* It may have passed the earlier check. */
         link->screen_step = RPC_SCREEN_RECONNECT;
         net_conn_close(link->conn, OK, NULL);
     } else if (c->cfg.check(c->cfg.check_ctx, tls_peer(net_conn_tls(link->conn)), &why).err !=
@@ -595,7 +596,7 @@ static void cancel_all(struct rpc_channel *c) {
     }
     struct channel_link *link = NULL;
     DL_FOREACH(c->links, link) {
-        link->is_draining = false; /* Closed below. */
+        channel_link_note_closing(link);
         for (size_t i = 0; i < RPC_CHANNEL_IN_FLIGHT_MAX; i++) {
             if (link->slots[i] != NULL) {
                 give_up(c, link->slots[i], &outcome);

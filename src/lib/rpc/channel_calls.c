@@ -128,3 +128,8 @@ void rpc_channel_keep_answer(struct rpc_channel *c, struct arena *out) {
 const struct rpc_outcome *rpc_channel_outcome(const struct rpc_channel *c) {
     return c->outcome;
 }
+
+void channel_describe_failure(struct rpc_outcome *out, const struct rpc_channel *c,
+                              const char *what, const char *why) {
+    status_set(&out->status, STATUS_UNAVAILABLE, "%s %s: %s", what, c->target_text, why);
+}

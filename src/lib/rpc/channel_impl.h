@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Private definitions of the client channel (channel.h). channel.c has the queue, deadlines and
- * reconnection; channel_link.c handles one connection (frames, pings, goaway); channel_calls.c
- * completes calls. */
+ * reconnection; channel_link.c handles one connection (frames, pings, goaway); channel_screen.c
+ * screens a new one; channel_calls.c completes calls. */
 #pragma once
 
 #include "base/arena.h"
@@ -48,6 +48,15 @@ struct channel_call {
     struct rpc_outcome outcome;
 };
 
+/* A link only moves down this list. One that fails before it opens keeps its state. */
+enum channel_link_state {
+    CHANNEL_LINK_HANDSHAKE,
+    CHANNEL_LINK_SCREENING, /* screen_step says what it waits for. */
+    CHANNEL_LINK_OPEN,      /* Takes new calls. */
+    CHANNEL_LINK_DRAINING,  /* Closes when its calls are complete. */
+    CHANNEL_LINK_CLOSING,   /* Its remaining calls are being failed. */
+};
+
 /* One connection. A call's wire id is (sequence << 8 | slot), so that ids grow and an answer finds
  * its call without a search. */
 struct channel_link {
@@ -55,9 +64,8 @@ struct channel_link {
     struct channel_link *next;
     struct rpc_channel *channel;
     struct net_conn *conn;
-    bool is_carried;  /* Tunnelled through a reverse proxy's TLS session. */
-    bool is_open;     /* The handshake and any screening are done. */
-    bool is_draining; /* No new calls. */
+    enum channel_link_state state;
+    bool is_carried; /* Tunnelled through a reverse proxy's TLS session. */
     bool has_answered;
     uint64_t sequence;
     uint64_t heard_at_ms;
@@ -90,6 +98,11 @@ struct channel_link {
     uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of unused slots. */
     struct channel_call *slots[RPC_CHANNEL_IN_FLIGHT_MAX];
 };
+
+/* Returns true if the handshake and any screening have succeeded. */
+static inline bool channel_link_has_opened(const struct channel_link *link) {
+    return link->state >= CHANNEL_LINK_OPEN;
+}
 
 /* Callbacks from the links into channel.c. */
 struct channel_ops {
@@ -166,6 +179,20 @@ void channel_answer(struct rpc_channel *c, struct channel_call *call, struct spa
 void channel_arm(struct rpc_channel *c, uint64_t at_ms);
 /* Increases the backoff after a connection that served no call. */
 void channel_back_off(struct rpc_channel *c);
+/* Sets UNAVAILABLE with the message "WHAT TARGET: WHY". */
+void channel_describe_failure(struct rpc_outcome *out, const struct rpc_channel *c,
+                              const char *what, const char *why);
+
+/* ---- channel_screen.c ---- */
+
+/* Call it after the handshake. Opens the link at once if the channel has no screen. */
+void channel_screen_begin(struct channel_link *link);
+/* Handle a frame on a link that has not opened. */
+void channel_screen_response(struct channel_link *link, const struct frame *frame);
+void channel_screen_goaway(struct channel_link *link, struct rpc_outcome *outcome);
+/* Closes the link if a screening response is overdue, ends a screen's wait, or reports a silent relay. Returns the
+ * time of the next check, or 0 if none is needed. */
+uint64_t channel_screen_expire(struct channel_link *link, uint64_t now_ms);
 
 /* ---- channel_link.c ---- */
 
@@ -186,13 +213,13 @@ bool channel_link_send(struct channel_link *link, struct channel_call *call,
 void channel_link_forget(struct channel_link *link, struct channel_call *call, bool is_told);
 /* Stops new calls on the link and closes it once its calls are complete. */
 void channel_link_drain(struct channel_link *link);
+/* Call it before failing the calls of a link that closes anyway, so that the last one does not close it again. */
+void channel_link_note_closing(struct channel_link *link);
 /* Drains the link if its liveness ping is overdue. Returns the time of the next check, or 0 if none
  * is needed. */
 uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms);
 /* Returns the oldest link whose liveness ping is unanswered, or NULL. */
 const struct channel_link *channel_link_find_silent(const struct rpc_channel *c);
-/* Closes the link if a screening response is overdue, ends a screen's wait, or reports a silent relay. Returns like channel_link_end_doubt. */
-uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms);
 /* Sends a keepalive ping, or closes the link if the ping is overdue. Returns the time of the next
  * check, or 0 for never. */
 uint64_t channel_link_keepalive(struct channel_link *link, uint64_t now_ms);

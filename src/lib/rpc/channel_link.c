@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One connection of a client channel (channel.h): frames, screening, pings and goaway. */
+/* One connection of a client channel (channel.h): frames, pings and goaway. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,11 +19,6 @@
 #define DOUBT_MS 1000u
 /* So many pings may be ahead of that rate, which still stays below the limit. */
 #define PING_BURST_COUNT 3ull
-
-static void describe_failure(struct rpc_outcome *out, const struct rpc_channel *c, const char *what,
-                             const char *why) {
-    status_set(&out->status, STATUS_UNAVAILABLE, "%s %s: %s", what, c->target_text, why);
-}
 
 static void write_frame(struct channel_link *link, const novakms_v1_FrameHeader *header) {
     uint8_t bytes[FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX];
@@ -50,7 +45,7 @@ bool channel_link_is_blocked(const struct channel_link *link, size_t packed_len)
 /* Without a relay, a cancelled call frees its share of the window even if its request is unsent, so the output is
  * checked as well. */
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len) {
-    return link->is_open && !link->is_draining && link->doubted_at_ms == 0 &&
+    return link->state == CHANNEL_LINK_OPEN && link->doubted_at_ms == 0 &&
            !net_conn_is_closing(link->conn) && link->in_flight_count < RPC_CHANNEL_IN_FLIGHT_MAX &&
            link->conn->output.len <= CHANNEL_WINDOW_BYTES && fits_window(link, packed_len);
 }
@@ -114,7 +109,7 @@ void channel_link_forget(struct channel_link *link, struct channel_call *call, b
         frame_set_cancel(&header, call->wire_id);
         write_frame(link, &header);
     }
-    if (link->is_draining && link->in_flight_count == 0) {
+    if (link->state == CHANNEL_LINK_DRAINING && link->in_flight_count == 0) {
         net_conn_finish(link->conn);
     }
 }
@@ -133,7 +128,8 @@ static void end_calls_above(struct channel_link *link, uint64_t last_id,
 
 void channel_link_drain(struct channel_link *link) {
     struct rpc_channel *c = link->channel;
-    link->is_draining = true;
+    ASSERT(channel_link_has_opened(link));
+    link->state = CHANNEL_LINK_DRAINING;
     if (c->current == link) {
         c->current = NULL;
     }
@@ -145,7 +141,7 @@ void channel_link_drain(struct channel_link *link) {
     struct channel_link *oldest = NULL;
     struct channel_link *at = NULL;
     DL_FOREACH(c->links, at) {
-        if (at->is_draining && !net_conn_is_closing(at->conn)) {
+        if (at->state == CHANNEL_LINK_DRAINING && !net_conn_is_closing(at->conn)) {
             oldest = oldest == NULL ? at : oldest;
             draining_count++;
         }
@@ -154,6 +150,10 @@ void channel_link_drain(struct channel_link *link) {
         (c->cfg.relay == NULL ? RPC_CHANNEL_DRAINING_MAX : RPC_RELAY_DRAINING_MAX)) {
         net_conn_close(oldest->conn, ERR(UNAVAILABLE), "too many connections are draining");
     }
+}
+
+void channel_link_note_closing(struct channel_link *link) {
+    link->state = channel_link_has_opened(link) ? CHANNEL_LINK_CLOSING : link->state;
 }
 
 /* A NAT router or a restarted server may have dropped the connection silently. A call sent on it
@@ -174,7 +174,7 @@ static void doubt(struct channel_link *link, uint64_t now_ms) {
 
 void channel_link_judge(struct channel_link *link, uint64_t now_ms) {
     const struct rpc_channel_cfg *cfg = &link->channel->cfg;
-    if (!link->is_open || net_conn_is_closing(link->conn)) {
+    if (!channel_link_has_opened(link) || net_conn_is_closing(link->conn)) {
         return;
     }
     /* A loop that runs only during calls has not yet seen the server close an idle connection. */
@@ -206,7 +206,8 @@ uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms) {
 
 void rpc_channel_ping(struct rpc_channel *c) {
     const uint64_t now_ms = uv_now(c->timer.loop);
-    if (c->current != NULL && c->current->is_open && !net_conn_is_closing(c->current->conn) &&
+    if (c->current != NULL && channel_link_has_opened(c->current) &&
+        !net_conn_is_closing(c->current->conn) &&
         c->current->ping_debt_at_ms <= now_ms + PING_BURST_COUNT * SILENT_MS) {
         doubt(c->current, now_ms);
     }
@@ -245,157 +246,6 @@ static void measure(const struct channel_link *link, uint64_t sent_at_ms, bool i
     if (is_ping || c->round_trip_ms == 0 || took_ms < c->round_trip_ms) {
         c->round_trip_ms = took_ms;
     }
-}
-
-/* ---- Screening ---- */
-
-static void open_for_calls(struct channel_link *link) {
-    link->is_open = true;
-    if (link->channel->cfg.keepalive_ms > 0) {
-        channel_arm(link->channel, link->heard_at_ms + link->channel->cfg.keepalive_ms);
-    }
-    link->channel->ops->flush(link->channel);
-}
-
-/* on_closed reports the outcome to the waiting calls. */
-static void fail_screening(struct channel_link *link, const struct rpc_outcome *outcome) {
-    link->screen_by_ms = 0;
-    link->screen_failure = *outcome;
-    net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
-}
-
-static RC send_screening(struct channel_link *link, const struct rpc_screen_request *next) {
-    struct rpc_channel *c = link->channel;
-    const struct span request = writer_span(&next->packed);
-    const uint32_t timeout_ms = next->timeout_ms > c->cfg.handshake_timeout_ms
-                                    ? next->timeout_ms
-                                    : c->cfg.handshake_timeout_ms;
-    const struct span payload = next->long_packed.len > 0 ? next->long_packed : request;
-    novakms_v1_FrameHeader header;
-    link->sequence++;
-    frame_set_request(&header, link->sequence << 8, span_str(next->method), timeout_ms);
-    const size_t bytes = FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + payload.len;
-    struct writer w = { net_conn_reserve(link->conn, bytes), 0, bytes };
-    if (w.ptr != NULL) { /* Otherwise the connection is closing, and on_closed reports why. */
-        const struct rc rc = frame_write(&w, &header, payload, FRAME_BYTES_MAX_UNAUTHENTICATED);
-        net_conn_commit(link->conn, rc.err == E_OK ? w.len : 0);
-        TRY(rc);
-    }
-    memcpy(link->screen_request, request.ptr, request.len);
-    link->screen_request_len = request.len;
-    link->screen_method = next->method;
-    link->screen_by_ms = clock_mono_ms() + timeout_ms;
-    channel_arm(c, link->screen_by_ms);
-    return OK;
-}
-
-static RC take_step(struct channel_link *link, const struct rpc_screen_request *next) {
-    link->screen_step = next->step;
-    switch (next->step) {
-    case RPC_SCREEN_SEND:
-        return send_screening(link, next);
-    case RPC_SCREEN_WAIT:
-        link->screen_by_ms = clock_mono_ms() + next->timeout_ms;
-        channel_arm(link->channel, link->screen_by_ms);
-        break;
-    case RPC_SCREEN_RECONNECT: /* on_closed dials, so that the two connections never overlap. */
-        net_conn_finish(link->conn);
-        break;
-    }
-    return OK;
-}
-
-/* Asks the channel's owner what to do next. got is NULL after the handshake or a wait. */
-static void screen(struct channel_link *link, const struct rpc_screening *got) {
-    const struct rpc_channel_cfg *cfg = &link->channel->cfg;
-    const struct wallet *wallet = &tls_peer(net_conn_tls(link->conn))->wallet;
-    uint8_t request[RPC_SCREEN_REQUEST_BYTES_MAX] = { 0 };
-    struct rpc_screen_request next = { .packed = { request, 0, sizeof(request) } };
-    struct rpc_outcome refusal = { .executed = RPC_NOT_EXECUTED,
-                                   .refusal = RPC_REFUSED_IN_SCREENING };
-    link->screen_by_ms = 0;
-    struct rc rc = got == NULL ? cfg->screen->begin(cfg->screen_ctx, wallet, &next, &refusal.status)
-                               : cfg->screen->judge(cfg->screen_ctx, got, &next, &refusal.status);
-    if (rc.err == E_OK) {
-        open_for_calls(link);
-        return;
-    }
-    rc = rc.err == E_AGAIN ? take_step(link, &next) : rc;
-    if (rc.err != E_OK) {
-        status_complete(&refusal.status, rc);
-        if (cfg->relay == NULL) {
-            status_lead(&refusal.status, "the server at %s is %s: ", link->channel->target_text,
-                        refusal.status.reason == REASON_NOT_READY ? "not ready" : "refused");
-        }
-        fail_screening(link, &refusal);
-    }
-}
-
-static struct rpc_screening screening_of(const struct channel_link *link) {
-    return (struct rpc_screening){ .target = link->channel->target_text,
-                                   .wallet = &tls_peer(net_conn_tls(link->conn))->wallet,
-                                   .tls = net_conn_tls(link->conn),
-                                   .method = link->screen_method,
-                                   .request = { link->screen_request, link->screen_request_len } };
-}
-
-static void on_screening_response(struct channel_link *link, const struct frame *frame) {
-    const novakms_v1_Response *response = &frame->header.kind.response;
-    if (link->screen_step == RPC_SCREEN_SEND && response->call_id == link->sequence << 8) {
-        struct rpc_screening got = screening_of(link);
-        got.response = frame->payload;
-        got.retry_after_ms = response->has_details ? response->details.retry_after_ms : 0;
-        frame_get_status(response, &got.status);
-        screen(link, &got);
-    }
-}
-
-static void on_screening_goaway(struct channel_link *link, struct rpc_outcome *outcome) {
-    /* A server that has proved nothing must not make the caller think that a record is missing, or exists. */
-    const enum status_code code = outcome->status.code;
-    if (code != STATUS_PERMISSION_DENIED && code != STATUS_UNAUTHENTICATED &&
-        code != STATUS_RESOURCE_EXHAUSTED) {
-        outcome->status.code = STATUS_UNAVAILABLE;
-    }
-    if (link->channel->cfg.relay == NULL) {
-        fail_screening(link, outcome);
-        return;
-    }
-    struct rpc_screening got = screening_of(link);
-    got.status = outcome->status;
-    got.is_goaway = true;
-    screen(link, &got);
-}
-
-/* Returns the time of the next check, or 0. */
-static uint64_t report_silence(struct channel_link *link, uint64_t now_ms) {
-    struct rpc_channel *c = link->channel;
-    if (now_ms >= link->silent_at_ms) {
-        link->silent_at_ms = 0;
-        status_set(&c->last_failure, STATUS_UNAVAILABLE, "no response from %s", c->target_text);
-        c->cfg.relay->explain(c->cfg.screen_ctx, RPC_SETBACK_SILENT, &c->last_failure);
-    }
-    return link->silent_at_ms;
-}
-
-uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms) {
-    if (net_conn_is_closing(link->conn)) {
-        return 0;
-    }
-    if (link->silent_at_ms != 0) {
-        return report_silence(link, now_ms);
-    }
-    if (link->screen_by_ms == 0 || now_ms < link->screen_by_ms) {
-        return link->screen_by_ms;
-    }
-    if (link->screen_step == RPC_SCREEN_WAIT) {
-        screen(link, NULL);
-    } else {
-        struct rpc_outcome outcome = { .executed = RPC_NOT_EXECUTED };
-        describe_failure(&outcome, link->channel, "no response from", link->screen_method);
-        fail_screening(link, &outcome);
-    }
-    return link->screen_by_ms;
 }
 
 /* ---- Input ---- */
@@ -438,19 +288,20 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
     struct rpc_outcome outcome = { .executed = RPC_NOT_EXECUTED };
     frame_get_reason(goaway, &outcome.status);
     if (goaway->status == STATUS_OK) {
-        describe_failure(&outcome, c, "no new calls at", "the server is stopping");
+        channel_describe_failure(&outcome, c, "no new calls at", "the server is stopping");
     } else if (goaway->status == STATUS_DEADLINE_EXCEEDED) {
         const struct status why = outcome.status; /* Applies to this connection only. */
-        describe_failure(&outcome, c, "no new calls on the connection to", why.text);
+        channel_describe_failure(&outcome, c, "no new calls on the connection to", why.text);
     } else {
-        outcome.refusal = link->is_open ? RPC_REFUSED_BY_SERVER : RPC_REFUSED_IN_SCREENING;
+        outcome.refusal =
+            channel_link_has_opened(link) ? RPC_REFUSED_BY_SERVER : RPC_REFUSED_IN_SCREENING;
         if (outcome.status.code == STATUS_INVALID_ARGUMENT) {
             /* Our frame was invalid, not the caller's request. */
             outcome.status.code = STATUS_INTERNAL;
         }
     }
-    if (!link->is_open) {
-        on_screening_goaway(link, &outcome);
+    if (!channel_link_has_opened(link)) {
+        channel_screen_goaway(link, &outcome);
         return;
     }
     channel_link_drain(link);
@@ -467,7 +318,7 @@ static const char *on_frame(struct channel_link *link, const struct frame *frame
     novakms_v1_FrameHeader header;
     switch (frame->header.which_kind) {
     case novakms_v1_FrameHeader_response_tag:
-        (link->is_open ? on_response : on_screening_response)(link, frame);
+        (channel_link_has_opened(link) ? on_response : channel_screen_response)(link, frame);
         return NULL;
     case novakms_v1_FrameHeader_ping_tag:
         if (!frame->header.kind.ping.ack) {
@@ -540,11 +391,7 @@ static void on_open(struct net_conn *conn) {
     link->checked_at_ms = now_ms;
     int64_t left_ms = tls_peer_left_ms(net_conn_tls(conn));
     link->ends_at_ms = now_ms + (left_ms > 0 ? (uint64_t)left_ms : 0);
-    if (link->channel->cfg.screen == NULL) {
-        open_for_calls(link);
-    } else {
-        screen(link, NULL);
-    }
+    channel_screen_begin(link);
 }
 
 static enum rpc_setback setback_of(const struct channel_link *link) {
@@ -569,8 +416,8 @@ static struct rpc_outcome failure_before_open(const struct channel_link *link) {
         status_set(&outcome.status, STATUS_UNAUTHENTICATED, "the server at %s is refused: %s",
                    link->channel->target_text, peer_why->text);
     } else {
-        describe_failure(&outcome, link->channel, "cannot connect to",
-                         net_conn_why(link->conn, NULL));
+        channel_describe_failure(&outcome, link->channel, "cannot connect to",
+                                 net_conn_why(link->conn, NULL));
     }
     const struct rpc_channel_cfg *cfg = &link->channel->cfg;
     if (cfg->relay != NULL && outcome.refusal != RPC_REFUSED_IN_SCREENING) {
@@ -590,11 +437,11 @@ static void on_closed(struct net_conn *conn) {
     struct channel_link *link = net_conn_user(conn);
     struct rpc_channel *c = link->channel;
     struct rpc_outcome lost = { .executed = RPC_MAYBE_EXECUTED };
-    describe_failure(&lost, c, "lost the connection to", net_conn_why(conn, NULL));
+    channel_describe_failure(&lost, c, "lost the connection to", net_conn_why(conn, NULL));
     struct rpc_outcome unmade = { 0 };
     const bool falls_back = needs_fallback(link);
     c->reconnects = link->screen_step == RPC_SCREEN_RECONNECT;
-    if (!link->is_open && !c->is_closing && !falls_back && !c->reconnects) {
+    if (!channel_link_has_opened(link) && !c->is_closing && !falls_back && !c->reconnects) {
         unmade = failure_before_open(link);
     }
     DL_DELETE(c->links, link);
@@ -602,7 +449,7 @@ static void on_closed(struct net_conn *conn) {
     if (c->current == link) {
         c->current = NULL;
     }
-    link->is_draining = false; /* There is nothing left to finish. */
+    channel_link_note_closing(link);
     end_calls_above(link, 0, &lost);
     if (c->is_closing) {
         c->ops->let_go(c);
@@ -611,7 +458,7 @@ static void on_closed(struct net_conn *conn) {
         c->knows_node = !link->is_carried;
         c->ops->want_link(c);
         channel_deliver(c);
-    } else if (!link->is_open) {
+    } else if (!channel_link_has_opened(link)) {
         c->ops->connect_failed(c, &unmade);
         channel_deliver(c);
     } else {
@@ -626,7 +473,7 @@ static void on_closed(struct net_conn *conn) {
 
 uint64_t channel_link_keepalive(struct channel_link *link, uint64_t now_ms) {
     uint32_t keepalive_ms = link->channel->cfg.keepalive_ms;
-    if (keepalive_ms == 0 || !link->is_open || net_conn_is_closing(link->conn)) {
+    if (keepalive_ms == 0 || !channel_link_has_opened(link) || net_conn_is_closing(link->conn)) {
         return 0;
     }
     if (link->pinged_at_ms == 0 && now_ms < link->heard_at_ms + keepalive_ms) {
