@@ -53,12 +53,21 @@ static void on_owner_closed(struct net_conn *conn) {
     links_check_drained(w);
 }
 
-/* Runs the protocol's timer and enforces the expiry of the client's binding and ticket. */
+/* Runs the protocol's timer, makes room for new anonymous clients, and enforces the expiry of the client's binding
+ * and ticket. */
 static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
     struct link *link = conn->owner;
     struct rpc_session *s = &link->session;
     if (link->protocol->tick != NULL) {
         link->protocol->tick(link, now_ms);
+    }
+    /* A new enclave is anonymous until it has attested, so visitors must not hold every place. */
+    if (s->wire != NULL && !s->is_trusted &&
+        placement_is_displaced(s->worker->server->placement, &link->placed)) {
+        status_set(&s->worker->why, STATUS_DEADLINE_EXCEEDED, "%s",
+                   "newer clients without a certificate need this connection's place");
+        s->wire->leave(s, &s->worker->why);
+        return;
     }
     if (link->identity_until_ms == 0 || now_ms < link->identity_until_ms) {
         return;

@@ -27,6 +27,7 @@ struct placement {
     struct place *buckets[BUCKET_COUNT]; /* As many places as connections, at most. */
     uint32_t conn_counts[RPC_WORKER_COUNT_MAX];
     uint32_t anonymous_count;
+    uint64_t anonymous_number; /* Of the latest. */
     struct net_budget anonymous_budget;
     struct placement_cfg cfg;
     struct siphash_key key; /* Keyed, so that clients cannot choose colliding wallets. */
@@ -101,7 +102,7 @@ static struct place *find_or_add(struct placement *p, const struct wallet *walle
 static RC add_anonymous(struct placement *p, struct placed *out) {
     ENSURE(p->anonymous_count < p->cfg.conn_anonymous_max, QUOTA);
     p->anonymous_count++;
-    *out = (struct placed){ least_loaded(p), &p->anonymous_budget };
+    *out = (struct placed){ least_loaded(p), &p->anonymous_budget, ++p->anonymous_number };
     return OK;
 }
 
@@ -110,7 +111,7 @@ static RC add_of_wallet(struct placement *p, const struct wallet *wallet, struct
     ENSURE(place != NULL, NOMEM);
     ENSURE(place->conn_count < p->cfg.conn_per_wallet_max, QUOTA);
     place->conn_count++;
-    *out = (struct placed){ place->worker_idx, &place->budget };
+    *out = (struct placed){ place->worker_idx, &place->budget, 0 };
     return OK;
 }
 
@@ -122,6 +123,18 @@ RC placement_add(struct placement *p, const struct wallet *wallet, struct placed
     }
     (void)pthread_mutex_unlock(&p->lock);
     return rc;
+}
+
+bool placement_is_displaced(struct placement *p, const struct placed *placed) {
+    if (placed->anonymous_number == 0) {
+        return false;
+    }
+    (void)pthread_mutex_lock(&p->lock);
+    const uint32_t half = (p->cfg.conn_anonymous_max + 1) / 2;
+    const bool is_displaced =
+        p->anonymous_count > half && p->anonymous_number - placed->anonymous_number >= half;
+    (void)pthread_mutex_unlock(&p->lock);
+    return is_displaced;
 }
 
 void placement_remove(struct placement *p, const struct wallet *wallet, uint32_t worker_idx) {

@@ -11,6 +11,7 @@
 struct placed {
     uint32_t worker_idx;
     struct net_budget *budget; /* Borrowed until placement_remove. */
+    uint64_t anonymous_number; /* Counts the anonymous connections, from 1; otherwise 0. */
 };
 
 struct placement;
@@ -29,4 +30,7 @@ void placement_close(struct placement **p);
 /* Assigns a worker and a budget to a connection of wallet (NULL: anonymous) and counts it.
  * Thread-safe. Errors: QUOTA at the connection limit, NOMEM. */
 RC placement_add(struct placement *p, const struct wallet *wallet, struct placed *out);
+/* Returns true if an anonymous connection should make room: over half of the anonymous places are taken, and as many
+ * connections have arrived since. Thread-safe. */
+bool placement_is_displaced(struct placement *p, const struct placed *placed);
 void placement_remove(struct placement *p, const struct wallet *wallet, uint32_t worker_idx);

@@ -269,6 +269,23 @@ static void test_anonymous_limits(void **state) {
     client_close(&second);
 }
 
+static void test_old_anonymous_clients_make_room(void **state) {
+    (void)state;
+    fixture_start(&the_fixture, (struct rpc_server_cfg){ .conn_anonymous_max = 2,
+                                                         .anonymous_idle_timeout_ms = 3600000 });
+    struct client clients[2];
+    for (size_t i = 0; i < 2; i++) {
+        clients[i] = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
+        client_request(&clients[i], 1, STATUS_METHOD, SPAN_EMPTY, 0);
+        client_response(&clients[i], 1, STATUS_OK);
+    }
+    client_goaway(&clients[0], STATUS_DEADLINE_EXCEEDED);
+    client_request(&clients[1], 2, STATUS_METHOD, SPAN_EMPTY, 0);
+    client_response(&clients[1], 2, STATUS_OK);
+    client_close(&clients[0]);
+    client_close(&clients[1]);
+}
+
 static void test_anonymous_idle(void **state) {
     (void)state;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ .anonymous_idle_timeout_ms = SHORT_MS });
@@ -501,6 +518,7 @@ int main(void) {
         CASE(test_idle),
         CASE(test_wallet_limit),
         CASE(test_anonymous_limits),
+        CASE(test_old_anonymous_clients_make_room),
         CASE(test_anonymous_idle),
         CASE(test_unfinished_frame),
         CASE(test_buffer_budget),
