@@ -1,115 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to a node, last part
- * first. The node tracks the progress. A full restore may have several files; the cluster serves after the last. */
+/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to a node.
+ * A full restore may have several files; the cluster serves after the last. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/text.h"
-#include "crypto/random.h"
 #include "formats/backup_file.h"
-#include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/restore_signer.h"
-#include "novakmsctl/commands/backup/restore_summary.h"
-#include "novakmsctl/commands/backup/salvage.h"
-#include "novakmsctl/common/chain.h"
+#include "novakmsctl/commands/backup/restoring.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/branches.h"
 
-#define DAY_S 86400u
-#define RESTORE_ID_BYTES 16
-#define POLL_MS 10
-#define RETRY_MS 300
-#define TELL_MS 3000u   /* A longer wait is explained. */
-#define TRIES_MS 60000u /* An unavailable node is retried for this long. */
-/* Responses that show no progress, as from a node that has to start again. */
-#define SETBACK_COUNT_MAX 16u
 /* Heads that a salvage tries from the end of the file, to find an intact one. */
 #define HEAD_COUNT_MAX 64u
 
-typedef Novakms__V1__RestoreBackupResponse restore_response;
-
-struct restoring {
-    const struct ctl_options *o;
-    struct novakms *client;
-    const char *path;
-    struct backup_file file;    /* Without --salvage. */
-    struct ctl_salvage salvage; /* With it. */
-    const struct backup_header *header;
-    uint8_t header_bytes[BACKUP_HEADER_BYTES_MAX];
-    struct span encoded_header;
-    uint8_t end[BACKUP_HEAD_BYTES];
-    size_t part_count;
-    struct span keys[CTL_OPERAND_COUNT_MAX];
-    struct backup_wanted wanted;
-
-    bool is_old_node;              /* It knows only signatures of version 1. */
-    bool is_shown;                 /* The summary is known. */
-    bool is_truncated;             /* The file's end is lost. */
-    uint64_t apart_ms_max;         /* 0: the node restores only one file. */
-    uint32_t acceptance_threshold; /* Not 0: this many custodians must accept the file. */
-    Novakms__V1__BackupSummary summary;
-    struct backup_claim claim;
-    char text[BACKUP_CLAIM_BYTES];
-    struct ctl_signed pass;
-    uint8_t id[RESTORE_ID_BYTES];
-};
-
-static void restoring_close(struct restoring *r) {
-    for (size_t i = 0; i < r->wanted.key_count; i++) {
-        ctl_free((void *)(uintptr_t)r->keys[i].ptr);
-    }
-    ctl_free((void *)(uintptr_t)r->wanted.prefix.ptr);
-    ctl_salvage_close(&r->salvage);
-    backup_file_close(&r->file);
-}
-
-static void pause_ms(long ms) {
-    const struct timespec span = { .tv_nsec = ms * 1000000L };
-    (void)nanosleep(&span, NULL);
-}
-
-static bool has_several(const struct ctl_options *o) {
-    return o->app_id == 0 && o->operand_count > 1;
-}
-
-static void print_name(const struct restoring *r, FILE *out) {
-    if (has_several(r->o)) {
-        (void)fprintf(out, "%s: ", r->path);
-    }
-}
-
-/* Takes ownership of the object. */
-static enum ctl_exit print_json(const struct restoring *r, json_t *object) {
-    if (has_several(r->o) && json_object_set_new(object, "file", ctl_json_text(r->path)) != 0) {
-        json_decref(object);
-        object = NULL;
-    }
-    return ctl_json_print(object);
-}
-
 /* ---- The file and the selection ---- */
-
-static RC read_part(const struct restoring *r, size_t idx, struct arena *arena,
-                    struct backup_chunk *out, struct status *why) {
-    if (r->o->backup.salvage) {
-        *out = r->salvage.parts[idx];
-        return OK;
-    }
-    return backup_file_read(&r->file, idx, arena, out, why);
-}
 
 static RC read_end(struct restoring *r, size_t idx, struct status *why) {
     struct backup_chunk chunk;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, BACKUP_BODY_BYTES_MAX);
-    TRY(read_part(r, idx, &arena, &chunk, why));
+    TRY(restoring_read_part(r, idx, &arena, &chunk, why));
     return span_copy(chunk.head, r->end, sizeof(r->end));
 }
 
@@ -224,24 +140,13 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
     return true;
 }
 
-static enum ctl_exit report(const struct restoring *r, const struct novakms_result *result) {
-    enum ctl_exit code = ctl_report(result);
-    if (result->reason == REASON_BACKUP_DAMAGED && !r->o->backup.salvage && !r->is_old_node) {
-        ctl_warn("nothing was restored%s. Use another backup, or --salvage to restore the intact "
-                 "chunks of this one.",
-                 has_several(r->o) ? " from this file" : "");
-    }
-    ctl_restore_advise(result);
-    return code;
-}
-
 static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
     char text[CTL_SUMMARY_BYTES];
     if (!r->is_shown) {
         ctl_complain("the node does not say what the backup holds: nothing was restored.");
         return CTL_OTHER;
     }
-    print_name(r, stderr);
+    restoring_print_name(r, stderr);
     (void)fprintf(stderr, "%s\n", ctl_summary_text(&r->summary, text));
     if (r->summary.generation < r->summary.newest_generation) {
         ctl_warn(
@@ -286,12 +191,12 @@ static enum ctl_exit show(struct restoring *r) {
             read_end(r, r->part_count - i, &why).err != E_OK) {
             break;
         }
-        pause_ms(RETRY_MS / 4); /* Nodes limit the calls of unauthenticated clients. */
+        restoring_pause_ms(RETRY_MS / 4); /* Nodes limit the calls of unauthenticated clients. */
         is_answered = ask_summary(r, &result, &is_held);
     }
     enum ctl_exit code = is_answered                                 ? print_summary(r, is_held)
                          : result->code == NOVAKMS_PERMISSION_DENIED ? fall_back(r)
-                                                                     : report(r, result);
+                                                                     : restoring_report(r, result);
     novakms_free(&result);
     struct backup_terms *terms = &r->claim.terms;
     terms->taken_unix_s = r->summary.unix_ms / 1000;
@@ -305,11 +210,6 @@ static enum ctl_exit show(struct restoring *r) {
     return code;
 }
 
-/* --signature without --until does not say which text it signs. */
-static bool is_text_unknown(const struct ctl_options *o) {
-    return o->signature != NULL && o->until_unix_s == 0;
-}
-
 /* A signature that was made yesterday has yesterday's expiry. */
 static enum ctl_exit show_on_old_node(struct restoring *r) {
     if (!r->is_old_node) {
@@ -318,11 +218,12 @@ static enum ctl_exit show_on_old_node(struct restoring *r) {
     struct novakms_result *result = NULL;
     bool is_held = false;
     bool is_answered = ask_summary(r, &result, &is_held);
-    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED && is_text_unknown(r->o)) {
+    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED &&
+        restoring_is_text_unknown(r->o)) {
         r->pass.message.until -= DAY_S;
         is_answered = ask_summary(r, &result, &is_held);
     }
-    enum ctl_exit code = is_answered ? print_summary(r, is_held) : report(r, result);
+    enum ctl_exit code = is_answered ? print_summary(r, is_held) : restoring_report(r, result);
     novakms_free(&result);
     return code;
 }
@@ -333,7 +234,7 @@ static enum ctl_exit show_on_old_node(struct restoring *r) {
 static struct ctl_text text_to_sign(struct restoring *r) {
     struct ctl_text item = { .text = backup_claim_text(&r->claim, r->text),
                              .out = &r->pass,
-                             .label = has_several(r->o) ? r->path : NULL };
+                             .label = restoring_has_several(r->o) ? r->path : NULL };
     if (r->is_shown) {
         item.details = json_pack(
             "{s:{s:o,s:o,s:o},s:o*}", "backup", "unix_ms", ctl_json_u64(r->summary.unix_ms), "apps",
@@ -341,15 +242,6 @@ static struct ctl_text text_to_sign(struct restoring *r) {
             item.label == NULL ? NULL : ctl_json_text(item.label));
     }
     return item;
-}
-
-/* Returns false after an error message. */
-static bool fill_random(uint8_t *bytes, size_t len) {
-    bool ok = random_bytes(bytes, len).err == E_OK;
-    if (!ok) {
-        ctl_complain("the system returned no random bytes.");
-    }
-    return ok;
 }
 
 /* For a run that only prepares the restore. The node does not say whether custodians have accepted the file already; a
@@ -370,186 +262,6 @@ static enum ctl_exit tell_acceptance(struct restoring *r) {
 static enum ctl_exit confirm(const struct ctl_options *o) {
     const bool is_yes = o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
     return is_yes ? CTL_DONE : CTL_OTHER;
-}
-
-/* Moves on to the next candidate: yesterday's text, then the same two of version 1. Returns false after the
- * last. */
-static bool try_another_text(struct restoring *r) {
-    if (!is_text_unknown(r->o) || r->is_old_node) {
-        return false;
-    }
-    if (r->pass.message.until == r->claim.until_unix_s) {
-        r->pass.message.until -= DAY_S;
-        return true;
-    }
-    bool has_another =
-        r->claim.right == BACKUP_RESTORE && !r->o->backup.salvage && !has_several(r->o);
-    r->pass.message.until = r->claim.until_unix_s;
-    r->claim.right = BACKUP_RESTORE_1;
-    return has_another;
-}
-
-/* ---- The result ---- */
-
-static enum ctl_exit print_result(const struct restoring *r, const restore_response *done) {
-    if (r->o->json) {
-        return print_json(r, ctl_restore_summary_json(r->o, done, r->is_truncated));
-    }
-    print_name(r, stdout);
-    ctl_restore_summary_print(done, r->is_truncated);
-    return CTL_DONE;
-}
-
-/* ---- Sending the parts ---- */
-
-struct progress {
-    uint64_t left;    /* Parts. */
-    bool is_known;    /* left comes from the latest response. */
-    bool is_greeted;  /* The latest call succeeded, so its connection takes large messages. */
-    bool is_accepted; /* A node has accepted the signature. */
-    bool is_done;
-    uint64_t failed_ms;    /* Since when the node is unavailable; 0: it responds. */
-    uint64_t refused_left; /* The part that was refused last. */
-    uint64_t sent_ms;      /* When the last part was staged. */
-    bool has_told;
-    unsigned setback_count;
-};
-
-/* Without a part, only shows the signature, in a call that is small whatever is selected. */
-static restore_response *send_part(struct restoring *r, const struct backup_chunk *part,
-                                   uint64_t idx, struct novakms_result **result) {
-    Novakms__V1__RestoreBackupRequest request = NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT;
-    Novakms__V1__RestoreTerms terms = NOVAKMS__V1__RESTORE_TERMS__INIT;
-    Novakms__V1__SelectionDigest selection = NOVAKMS__V1__SELECTION_DIGEST__INIT;
-    ProtobufCBinaryData keys[CTL_OPERAND_COUNT_MAX];
-    for (size_t i = 0; i < r->wanted.key_count; i++) {
-        keys[i] = ctl_backup_bytes(r->keys[i]);
-    }
-    terms.has_more = r->claim.terms.has_more;
-    terms.earlier_files = r->claim.terms.earlier_count;
-    terms.nonce = r->claim.terms.nonce;
-    terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
-    terms.salvage_parts = r->o->backup.salvage ? r->part_count : 0;
-    request.terms = r->claim.right == BACKUP_RESTORE ? &terms : NULL;
-    request.pass = &r->pass.message;
-    request.header = ctl_backup_bytes(r->encoded_header);
-    request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
-    request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
-    request.app_id = r->o->app_id;
-    if (part == NULL) {
-        selection.keys = (uint32_t)r->wanted.key_count;
-        selection.has_prefix = r->claim.terms.has_prefix;
-        selection.hash = (ProtobufCBinaryData){ BACKUP_HASH_BYTES, r->claim.terms.selection };
-        terms.selection = &selection;
-    } else {
-        request.head = ctl_backup_bytes(part->head);
-        request.body = ctl_backup_bytes(part->body);
-        request.part = idx;
-        request.n_keys = r->wanted.key_count;
-        request.keys = keys;
-        request.prefix = ctl_backup_bytes(r->wanted.prefix);
-    }
-    return (restore_response *)ctl_backup_call(r->client, "RestoreBackup", &request.base, result);
-}
-
-/* After a failure the next call has no part: another node starts from the end, and a new connection may send
- * large messages only after a small one has shown the signature. Such a refusal is retried once per part. */
-static bool may_retry(struct restoring *r, struct progress *p,
-                      const struct novakms_result *result) {
-    uint64_t now_ms = clock_mono_ms();
-    p->failed_ms = p->failed_ms == 0 ? now_ms : p->failed_ms;
-    if (result->code == NOVAKMS_UNAVAILABLE || result->code == NOVAKMS_DEADLINE_EXCEEDED) {
-        pause_ms(RETRY_MS);
-        return now_ms - p->failed_ms < TRIES_MS && !ctl_is_refused_for_halt(result->text);
-    }
-    if (result->code == NOVAKMS_PERMISSION_DENIED) {
-        return !p->is_accepted && try_another_text(r);
-    }
-    bool is_first = result->reason == REASON_FRAME_TOO_LARGE && p->is_known && p->left > 0 &&
-                    p->left != p->refused_left;
-    p->refused_left = p->left;
-    return is_first;
-}
-
-static void await_node(struct progress *p, const restore_response *answer) {
-    uint64_t now_ms = clock_mono_ms();
-    p->sent_ms = p->sent_ms == 0 ? now_ms : p->sent_ms;
-    if (!p->has_told && now_ms - p->sent_ms > TELL_MS) {
-        p->has_told = true;
-        ctl_warn("waiting: %s.", answer->waits_for);
-    }
-    pause_ms(POLL_MS);
-}
-
-static enum ctl_exit take_response(struct restoring *r, struct progress *p,
-                                   const restore_response *answer) {
-    if (!p->is_accepted && r->claim.right == BACKUP_RESTORE_1 && !r->is_old_node) {
-        ctl_warn("warning: this signature is of the deprecated version 1, which names "
-                 "neither the backup's date nor the keys.");
-    }
-    bool has_sent = p->is_known && p->left > 0;
-    bool is_setback = p->is_accepted && answer->left + (has_sent ? 1 : 0) > p->left;
-    if (answer->left > r->part_count - (r->o->backup.salvage ? 0 : 1)) {
-        ctl_complain("the backup is damaged: a chunk is missing. Nothing was restored. Use another "
-                     "backup, or --salvage to restore the intact chunks of this one.");
-        return CTL_OTHER;
-    }
-    if (is_setback && ++p->setback_count > SETBACK_COUNT_MAX) {
-        ctl_complain("the restore makes no progress: is another one running on this node?");
-        return CTL_OTHER;
-    }
-    p->left = answer->left;
-    p->is_known = true;
-    p->is_accepted = true;
-    p->is_done = answer->is_done != 0;
-    p->failed_ms = 0;
-    ctl_progress("restore", r->part_count + (p->is_done ? 1 : 0) - p->left, r->part_count + 1);
-    if (p->left == 0 && !p->is_done) {
-        await_node(p, answer);
-    }
-    return p->is_done ? print_result(r, answer) : CTL_DONE;
-}
-
-static enum ctl_exit send_next(struct restoring *r, struct progress *p) {
-    struct backup_chunk part = { 0 };
-    struct novakms_result *result = NULL;
-    struct status why = { 0 };
-    AUTO(arena_close) struct arena arena = { 0 };
-    arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
-    uint64_t idx = p->left > 0 ? p->left - 1 : 0;
-    if (p->is_known && p->left > 0 && read_part(r, (size_t)idx, &arena, &part, &why).err != E_OK) {
-        ctl_complain("%s.", why.text);
-        return CTL_OTHER;
-    }
-    bool is_greeting = !p->is_greeted && r->claim.right == BACKUP_RESTORE;
-    restore_response *answer = send_part(r, is_greeting ? NULL : &part, idx, &result);
-    p->is_greeted = answer != NULL;
-    enum ctl_exit code = CTL_DONE;
-    if (answer == NULL) {
-        code = may_retry(r, p, result) ? CTL_DONE : report(r, result);
-        p->is_known = false;
-    } else {
-        code = is_greeting ? CTL_DONE : take_response(r, p, answer);
-        protobuf_c_message_free_unpacked(&answer->base, NULL);
-    }
-    novakms_free(&result);
-    return code;
-}
-
-static enum ctl_exit restore(struct restoring *r) {
-    struct progress p = { 0 };
-    enum ctl_exit code = fill_random(r->id, sizeof(r->id)) ? CTL_DONE : CTL_OTHER;
-    while (code == CTL_DONE && !p.is_done) {
-        code = send_next(r, &p);
-    }
-    (void)fflush(stdout);
-    if (code != CTL_DONE && has_several(r->o)) {
-        ctl_warn(
-            "The restore stopped at %s. Repeat the command, with the signatures in the order of "
-            "their texts. Leave a file out only if it is damaged.",
-            r->path);
-    }
-    return code;
 }
 
 /* ---- The command ---- */
@@ -646,7 +358,8 @@ static bool sign(const struct files *files, const struct ctl_options *o, enum ct
         /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
         a.until_unix_s = (a.issued_unix_ms / 1000 / DAY_S + 2) * DAY_S;
     }
-    if (nonce == 0 && ctl_signs_here(o) && !fill_random((uint8_t *)&nonce, sizeof(nonce))) {
+    if (nonce == 0 && ctl_signs_here(o) &&
+        !restoring_fill_random((uint8_t *)&nonce, sizeof(nonce))) {
         *code = CTL_OTHER;
         return false;
     }
@@ -665,18 +378,20 @@ static bool sign(const struct files *files, const struct ctl_options *o, enum ct
 static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
                              struct novakms *client) {
     CTL_TRY(add_file(files, o, client));
-    while (has_several(o) && files->count < o->operand_count) {
+    while (restoring_has_several(o) && files->count < o->operand_count) {
         CTL_TRY(add_file(files, o, client));
     }
     CTL_TRY(for_each(files, begin_claim));
-    CTL_TRY(o->app_id != 0 && !ctl_signs_later(o) ? ctl_require_one_branch(o, client) : CTL_DONE);
+    if (o->app_id != 0 && !ctl_signs_later(o)) {
+        CTL_TRY(ctl_require_one_branch(o, client));
+    }
     CTL_TRY(for_each(files, show));
     if (o->app_id != 0) {
         return CTL_DONE;
     }
     ctl_warn("warning: named keys and secrets return to their state in the backup. Versions "
              "that were disabled later are enabled again: tell the applications' owners.");
-    if (!has_several(o)) {
+    if (!restoring_has_several(o)) {
         ctl_warn("If you have further files, such as FILE.unproven, name them all in this command: "
                  "none can be added once the cluster serves.");
         return CTL_DONE;
@@ -694,5 +409,5 @@ enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
     }
     CTL_TRY(for_each(&files, show_on_old_node));
     CTL_TRY(confirm(o));
-    return for_each(&files, restore);
+    return for_each(&files, restoring_send);
 }
