@@ -52,6 +52,9 @@ def assert_backup_keeps_other_branch(people: People, urls: list[str], hashes: li
     (home / "cron.backup").write_bytes(other)
     assert json.loads(people.ctl(take))["kept"] == "cron.backup.kept-1"
     assert (home / "cron.backup.kept-1").read_bytes() == other
+    (home / "cron.backup").write_bytes(other)
+    people.ctl(f"backup cron.backup --server {urls[0]}" + BACKUP_KEY)
+    assert (home / "cron.backup.kept-2").read_bytes() == other
 
 
 def restore(people: People, options: str) -> Done:
@@ -105,8 +108,8 @@ def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> Non
     with (relay(lambda: None if signed.exists() else urls[2]) as other,
           relay(lambda: urls[0] if signed.exists() else None) as one):
         said = people.develop(f"novakmsctl secret set QUIET 1 --app-id 2 --server {other},{one}"
-                              " --sign-with 'sh wallet' 2>&1 || true")
-    assert "a fork cannot be ruled out" in said
+                              " --sign-with 'sh wallet' 2>&1 || echo status $?")
+    assert "a fork cannot be ruled out" in said and "status 1" in said.splitlines()
     for url in urls[0], urls[2]:
         assert "QUIET" not in as_owner(people, "secret list", url)
 

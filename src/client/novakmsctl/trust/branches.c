@@ -79,9 +79,28 @@ static const char *finding(const struct ctl_nodes *nodes, enum ctl_lines lines) 
                                      : "some nodes did not respond, so a fork cannot be ruled out";
 }
 
-bool ctl_may_be_forked(const struct ctl_options *o, const struct novakms *client) {
-    return o->signer != NULL || compare(o, client) >= CTL_LINES_UNKNOWN ||
-           (client_server_count(client) > 1 && is_inconclusive(o->compared));
+static bool is_detached(const struct ctl_nodes *nodes, const uint8_t *hash) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        for (size_t k = 0; view != NULL && k < view->n_held; k++) {
+            if (view->held[k]->is_used && !ctl_line_has(view, view->held[k]) &&
+                generation_hash_equal(view->held[k]->entry->hash.data, hash)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool ctl_may_be_forked(const struct ctl_options *o, const struct novakms *client,
+                       const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    if (o->signer != NULL || compare(o, client) >= CTL_LINES_UNKNOWN) {
+        return true;
+    }
+    if (o->compared->count == 0) { /* A single server is not compared. */
+        ask(o, client, o->where.timeout_ms, NULL);
+    }
+    return is_inconclusive(o->compared) || is_detached(o->compared, hash);
 }
 
 static bool is_registered_at(const struct auth_instance *member, struct span server) {

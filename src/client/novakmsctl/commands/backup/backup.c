@@ -452,7 +452,7 @@ static bool may_be_of_other_branch(const struct taking *t) {
     const struct ctl_destination *to = &t->to;
     return to->old.len > 0 &&
            !generation_hash_equal(to->old.header.secret_hash, to->part.header.secret_hash) &&
-           ctl_may_be_forked(t->taker.o, t->taker.client);
+           ctl_may_be_forked(t->taker.o, t->taker.client, to->old.header.secret_hash);
 }
 
 static void warn_of_result(const struct taking *t) {
