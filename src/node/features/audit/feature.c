@@ -29,6 +29,7 @@ struct node_audit {
     uint64_t trim_at_ms;
     struct voter_set voters; /* As last logged. */
     uint64_t loss_number;    /* The last replica_loss_number whose gap is recorded. */
+    bool was_held;           /* The node has awaited a restore. */
     struct flush flushes[RPC_WORKER_IDX_COUNT];
 };
 
@@ -66,10 +67,14 @@ static void note_missing(const struct feature_env *env, const struct voter_set *
 }
 
 /* A node that joins also records the loss, in case the survivors ran 0.2.0 or have crashed since. It skips the
- * large numbers that follow a loss of all nodes: a wait for a restore records its own gap. */
+ * large numbers that follow a loss of all nodes: a wait for a restore records its own gap. So does a node that
+ * has waited under the placeholder set, whose voters had no data to lose. */
 static void watch_majority(struct node_audit *audit, uint64_t loss_number, bool is_held) {
+    audit->was_held = audit->was_held || is_held;
+    const bool is_new = audit->voters.count == 0 ||
+                        (audit->was_held && audit->voters.number == VOTER_SET_AMONG_LISTED);
     if (loss_number != audit->loss_number &&
-        (loss_number == 0 || is_held || (audit->voters.count == 0 && loss_number > UINT32_MAX) ||
+        (loss_number == 0 || is_held || (is_new && loss_number > UINT32_MAX) ||
          audit_writer_note_majority(&audit->writer, loss_number))) {
         audit->loss_number = loss_number;
     }
