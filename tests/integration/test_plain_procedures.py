@@ -300,6 +300,7 @@ def test_upgrade(reader: Reader) -> None:
         file, listed = (reader.home / "kms.config" / name for name in ("settings.env", "custodians.txt"))
         file.write_text(re.sub(r"SNAPSHOT=\d{4}", "SNAPSHOT=2020", file.read_text()))
         listed.write_text(listed.read_text() + "Reviewed 7")
+        reader.run("-C .. novakmsctl upgrade 2 --pin", status=1)
         days = {time.strftime("%Y%m%d", time.gmtime())}
         reader.run(reader.take())
         days.add(time.strftime("%Y%m%d", time.gmtime()))

@@ -48,7 +48,7 @@ def test_a_node_restarts_while_a_wrong_entry_stands(site: Site) -> None:
     with fails(UNAVAILABLE, "has a later entry"):
         site.world.approvals(other)
     assert "exports nothing under a retired one" in site.owner(
-        1, "backup", site.directory / "refused", "--unproven", code=None).stderr
+        1, "backup", site.directory / "refused", "--unproven", code=5).stderr
 
 
 def test_shares_alone_do_not_pass_a_wrong_entry(site: Site) -> None:

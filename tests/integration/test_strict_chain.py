@@ -8,7 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from scenario import Member, await_state, page, server_options
+from devnet_attacker import Entry
+from devnet_chain import SAMPLE_APP_ID
+from harness import program
+from scenario import Member, await_state, ctl, page, run, run_bytes, server_options, status
 from strict_site import Site, strict_site
 from users import User
 
@@ -48,9 +51,9 @@ def test_an_abandoned_rotation_reaches_the_chain_late(site: Site) -> None:
     site.assert_keys(2)
 
 
-def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
+def rotate_and_reorganize(site: Site, entry: Entry) -> None:
+    """Node 1 makes keys with the prepared generation, whose entry then leaves the chain."""
     chain = site.net.chain
-    entry = site.prepare(1)
     site.fetch()
     before = int(chain.rpc("eth_blockNumber"), 16)
     site.append(entry)
@@ -64,6 +67,10 @@ def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
     site.until(1, "the entry is gone", lambda state: state.entry_count == 0)
     site.assert_keys(1)
 
+
+def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
+    entry = site.prepare(1)
+    rotate_and_reorganize(site, entry)
     joiner = site.add()
     site.until(joiner, "the joiner holds the generation", lambda state: state.held)
     site.append(entry)
@@ -75,6 +82,45 @@ def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
     site.give(site.add(), generation=1)
     site.insist(3, "restore", site.directory / "backup", "--yes")
     site.assert_keys(3)
+
+
+def test_another_entry_takes_the_place_of_a_generation_in_use(site: Site) -> None:
+    abandoned = site.prepare(1)
+    site.owner(1, "rotate", "--abandon", "--yes")
+    rotate_and_reorganize(site, site.prepare(1))
+    site.append(abandoned)
+    site.until(1, "it has read the other entry", lambda state: state.entry_count == 1)
+    site.assert_keys(1)
+    assert "Keep the nodes running" in site.owner(1, "rotate", "--status").stdout
+    for user in site.users:
+        share = user.share(1).read_bytes()
+        assert "off the line" in user.fetch(code=1).stderr
+        user.run("custodian", "sync", *user.key, "--out", user.shares, code=1)
+        assert user.share(1).read_bytes() == share
+
+    # A new node would give out other keys under the same number.
+    joiner = site.add()
+    site.await_reason(joiner, "keep that member running")
+    site.assert_keys(1)
+    back_up(site, 1)
+    signer = status(Member(site.net, 1))["node"]["statement_signers"]["1"]
+    site.lose(1, joiner)
+    assert_keys_after_exit(site, signer)
+
+
+def assert_keys_after_exit(site: Site, signer: str) -> None:
+    backup, kit, identity = (site.directory / name for name in ("backup", "kit", "exit-key"))
+    run("age-keygen", "-o", identity)
+    ctl("exit", "kit", *(word for user in site.users for word in (user.shares, user.key[1])),
+        "--app-id", SAMPLE_APP_ID, "--recipient", run("age-keygen", "-y", identity).stdout.strip(),
+        "--backup-file", backup, "--backup-hash", ctl("backup", "--hash", backup).stdout.strip(),
+        "--out", kit)
+    words = (program("novakmsctl"), "exit", "open", kit, "--identity", identity, "--out", "/dev/stdout",
+             "--app-id", SAMPLE_APP_ID, "--signer", signer)
+    for generation, (key, ciphertext) in site.keys.items():
+        derived = run(*words, "derive", "p", "--kdf", "nova-v1", "--generation", generation)
+        assert derived.stdout.strip() == key.hex()
+        assert run_bytes(*words, "decrypt", f"key-{generation}", stdin=ciphertext).stdout == b"v"
 
 
 def test_a_build_that_omits_a_generation_in_use_does_not_serve(site: Site) -> None:
@@ -97,7 +143,7 @@ def test_a_declaration_permits_a_backup_during_a_halt(site: Site) -> None:
     site.net.stop_blocks()
     await_state("it sees the halt", lambda: "chain_halted" in page(node, "/status")[1], node, every_s=1)
     assert "wrong-entry.md" in site.owner(
-        2, "backup", site.directory / "refused", "--unproven", code=None).stderr
+        2, "backup", site.directory / "refused", "--unproven", code=5).stderr
 
     root = "0x" + site.world.hash.hex()
     for user in site.users:
@@ -105,3 +151,17 @@ def test_a_declaration_permits_a_backup_during_a_halt(site: Site) -> None:
         user.run(*words, "--final-generation", root, "--void-through", 1)
     back_up(site, 2)
     assert "has halted; retry" in User.run(user, *words, "--backup", root, code=5).stderr
+
+
+def test_a_restore_records_no_lost_majority(site: Site) -> None:
+    back_up(site, 1)
+    site.lose(1)
+    site.give(site.add())
+    site.cluster.await_voters(2)
+    site.append_wrong(1, b"\1" * 32)  # It blocks nothing. Meanwhile, the audit log sees these voters.
+    site.until(2, "it has read the entry", lambda state: state.entry_count == 1)
+    site.insist(2, "restore", site.directory / "backup", "--yes")
+    site.add()
+    site.cluster.await_voters(2, 3)
+    log = site.owner(2, "audit", "--json").stdout
+    assert "data-lost" in log and "majority-lost" not in log
