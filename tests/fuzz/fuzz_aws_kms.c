@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parsers of the agent's AWS KMS port. An input is tried as a blob, as a key id, and as a request: the
- * X-Amz-Target header, a newline and the body. */
+/* The parsers of the agent's AWS KMS port. An input is tried as a blob, as a key id, as a Recipient's
+ * document, and as a request: the X-Amz-Target header, a newline and the body. */
 #include "aws_kms/blob.h"
 #include "aws_kms/created.h"
 #include "aws_kms/response.h"
@@ -37,6 +37,18 @@ static void try_key_id(struct span input) {
     }
 }
 
+static void try_document(struct span input, struct arena *arena) {
+    const struct aws_recipient *recipient = NULL;
+    struct status why = { 0 };
+    struct span envelope = SPAN_EMPTY;
+    const struct rc rc = aws_recipient_make(input, arena, &recipient, &why);
+    ASSERT(rc.err == E_OK || rc.err == E_MALFORMED);
+    if (rc.err == E_OK) {
+        ASSERT(aws_recipient_encrypt(recipient, input, arena, &envelope).err == E_OK);
+        ASSERT(envelope.len > input.len);
+    }
+}
+
 /* Returns the curve's generator, because Verify parses a signature only if the public key is valid. */
 static struct span public_key_of(enum named_key_type type,
                                  uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX]) {
@@ -68,6 +80,7 @@ static RC serve(struct span input, enum named_key_type type, struct arena *arena
     const struct aws_file file = { &type, find };
     struct aws_request request = { .arena = arena,
                                    .file = &file,
+                                   .accepts_recipient = true,
                                    .id = { .account = APP_ID, .region = aws_region_of(input) } };
     TRY(aws_request_read(&request, target, body, error));
     if (request.operation == AWS_LIST_KEYS || request.operation == AWS_LIST_ALIASES) {
@@ -94,6 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     arena_init(&arena, ARENA_BYTES);
     try_blob(input, &arena);
     try_key_id(input);
+    try_document(input, &arena);
     for (unsigned type = NAMED_KEY_XAES_256_GCM; type <= NAMED_KEY_HMAC_SHA256; type++) {
         uint8_t buffer[AWS_ERROR_BYTES];
         struct aws_error error = { 0 };

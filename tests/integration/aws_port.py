@@ -14,7 +14,7 @@ from agent_process import Agent
 from harness import DEADLINE_S, eventually
 
 CONTENT_TYPE = "application/x-amz-json-1.1"
-BINARY = "CiphertextBlob", "Plaintext", "Signature", "PublicKey"
+BINARY = "CiphertextBlob", "CiphertextForRecipient", "Plaintext", "Signature", "PublicKey"
 KEYS = {"cards": "xaes-256-gcm", "wallet": "secp256k1", "tokens": "p256", "solana": "ed25519"}
 OPTIONS = ["--aws-kms-port=0", *(f"--key={name}={kind}" for name, kind in KEYS.items())]
 CLONE_NEWNET = 0x40000000

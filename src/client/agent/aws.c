@@ -620,6 +620,7 @@ static RC start(const struct agent_aws *aws, struct http_exchange *x, struct aws
     *job = (struct job){ .x = x, .aws = aws, .request.arena = http_exchange_arena(x) };
     job->file = (struct aws_file){ upstream->options->app, find_declared };
     job->request.file = upstream->options->app != NULL ? &job->file : NULL;
+    job->request.accepts_recipient = upstream->options->accepts_any_recipient;
     job->request.id.account = app_id;
     job->request.id.region = aws_region_of(header(x, "authorization"));
     TRY(aws_request_read(&job->request, target, http_exchange_request(x)->body, error));

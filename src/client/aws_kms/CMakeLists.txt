@@ -1,3 +1,3 @@
 nova_module(aws_kms
-  SOURCES blob.c created.c key.c request.c response.c
-  MODULES formats crypto base)
+  SOURCES blob.c created.c key.c recipient.c request.c response.c
+  MODULES attestation formats crypto base)

@@ -2,6 +2,7 @@
 /* The operations of the AWS KMS port, their fields and their limits. See request.h. */
 #include "aws_kms/request.h"
 
+#include "attestation/attestation.h"
 #include "aws_kms/blob.h"
 #include "aws_kms/created.h"
 #include "base/hex.h"
@@ -50,6 +51,8 @@ enum field {
     ORIGIN,
     MULTI_REGION,
     BYPASS_CHECK,
+    RECIPIENT,
+    DOCUMENT, /* Only inside Recipient. */
     FIELD_COUNT
 };
 
@@ -84,6 +87,8 @@ static const char *const field_names[FIELD_COUNT] = {
     [ORIGIN] = "Origin",
     [MULTI_REGION] = "MultiRegion",
     [BYPASS_CHECK] = "BypassPolicyLockoutSafetyCheck",
+    [RECIPIENT] = "Recipient",
+    [DOCUMENT] = "AttestationDocument",
 };
 
 /* These fields are accepted only with AWS's default, in JSON. Nothing could store a tag, and an application that finds
@@ -223,6 +228,12 @@ static RC read_encrypt(const struct parser *p) {
     return read_cipher(p);
 }
 
+/* AWS does not document its blobs. Those of symmetric keys begin with 1, two small numbers and 0x0078, as in AQICAH or
+ * AQIDAH in base64. Our own ciphertexts begin with 1 too, but their header continues with a zero. */
+static bool is_blob_of_aws(struct span bytes) {
+    return bytes.len > 4 && bytes.ptr[0] == 1 && bytes.ptr[1] != 0 && bytes.ptr[3] == 0;
+}
+
 /* Says what the caller has probably passed in place of a blob. */
 static const char *diagnose_blob(const struct parser *p, struct span bytes) {
     struct writer w = { arena_take(p->out->arena, bytes.len + 1), 0, bytes.len };
@@ -238,13 +249,17 @@ static const char *diagnose_blob(const struct parser *p, struct span bytes) {
                       : NULL;
     }
     const struct span inner = encoded == NULL ? bytes : writer_span(&w);
+    if (is_blob_of_aws(inner)) {
+        return "looks like a blob of AWS KMS, which only AWS can decrypt. Decrypt it there, and "
+               "encrypt it again here; see docs/developers/from-aws-kms.md";
+    }
     if (inner.len > 0 && inner.ptr[0] == NAMED_KEY_CIPHERTEXT_FORMAT) {
         return "looks like a ciphertext of novakmsctl or an SDK. This port's format differs, so "
                "decrypt it where it was made";
     }
     return encoded != NULL && aws_blob_read(inner, &blob).err == E_OK
                ? encoded
-               : "is damaged, or is not from Nova KMS";
+               : "is damaged, or is not from Nova KMS; only AWS can decrypt the blobs of AWS KMS";
 }
 
 static RC read_decrypt(const struct parser *p) {
@@ -388,6 +403,34 @@ static RC read_list(const struct parser *p) {
     return OK;
 }
 
+static RC read_recipient(const struct parser *p) {
+    struct secret_json_member members[] = { { .name = "AttestationDocument" },
+                                            { .name = "KeyEncryptionAlgorithm" } };
+    struct secret_json_object object = { .members = members, .member_count = 2 };
+    const struct secret_json_member *field = &p->fields[RECIPIENT];
+    struct reader r = { field->text.ptr, field->text.len };
+    if (field->kind != SECRET_JSON_OTHER || secret_json_read(&r, &object).err != E_OK ||
+        object.has_others || members[0].kind != SECRET_JSON_STRING) {
+        return AWS_FAIL(p->error, "Validation",
+                        "Recipient must have one AttestationDocument, and no other field than "
+                        "KeyEncryptionAlgorithm");
+    }
+    if (members[1].kind != SECRET_JSON_ABSENT && !is_literal(&members[1], "null") &&
+        !is_literal(&members[1], "\"RSAES_OAEP_SHA_256\"")) {
+        return AWS_FAIL(p->error, "Validation",
+                        "KeyEncryptionAlgorithm must be RSAES_OAEP_SHA_256");
+    }
+    struct span document = SPAN_EMPTY;
+    struct status why = { 0 };
+    p->fields[DOCUMENT] = members[0];
+    TRY(read_bytes(p, DOCUMENT, ATTESTATION_DOCUMENT_BYTES_MAX, &document));
+    const struct rc rc = aws_recipient_make(document, p->out->arena, &p->out->recipient, &why);
+    if (rc.err == E_MALFORMED) {
+        return AWS_FAIL(p->error, "Validation", "AttestationDocument: %s", why.text);
+    }
+    return rc;
+}
+
 #define BIT(field) (1U << (field))
 _Static_assert(FIELD_COUNT <= 32, "a set of fields must fit into an unsigned");
 /* Grant tokens can only add permissions, so ignoring them changes no result. */
@@ -413,10 +456,10 @@ static const struct operation {
 } operations[] = {
     [AWS_ENCRYPT] = { "TrentService.Encrypt", read_encrypt,
                       CIPHER_FIELDS | BIT(CIPHER) | BIT(PLAINTEXT), AWS_USAGE_ENCRYPT },
-    [AWS_DECRYPT] = { "TrentService.Decrypt", read_decrypt, CIPHER_FIELDS | BIT(CIPHER) | BIT(BLOB),
-                      AWS_USAGE_ENCRYPT },
-    [AWS_GENERATE_DATA_KEY] = { "TrentService.GenerateDataKey", read_data_key, DATA_KEY_FIELDS,
-                                AWS_USAGE_ENCRYPT },
+    [AWS_DECRYPT] = { "TrentService.Decrypt", read_decrypt,
+                      CIPHER_FIELDS | BIT(CIPHER) | BIT(BLOB) | BIT(RECIPIENT), AWS_USAGE_ENCRYPT },
+    [AWS_GENERATE_DATA_KEY] = { "TrentService.GenerateDataKey", read_data_key,
+                                DATA_KEY_FIELDS | BIT(RECIPIENT), AWS_USAGE_ENCRYPT },
     [AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT] = { "TrentService.GenerateDataKeyWithoutPlaintext",
                                                   read_data_key, DATA_KEY_FIELDS,
                                                   AWS_USAGE_ENCRYPT },
@@ -433,8 +476,8 @@ static const struct operation {
                          AWS_USAGE_MAC },
     [AWS_RE_ENCRYPT] = { "TrentService.ReEncrypt", read_re_encrypt, RE_ENCRYPT_FIELDS,
                          AWS_USAGE_ENCRYPT },
-    [AWS_GENERATE_RANDOM] = { "TrentService.GenerateRandom", read_random, BIT(LENGTH),
-                              AWS_USAGE_ANY },
+    [AWS_GENERATE_RANDOM] = { "TrentService.GenerateRandom", read_random,
+                              BIT(LENGTH) | BIT(RECIPIENT), AWS_USAGE_ANY },
     [AWS_CREATE_KEY] = { "TrentService.CreateKey", read_create, CREATE_FIELDS, AWS_USAGE_ANY },
 };
 
@@ -450,6 +493,13 @@ static RC add_field(struct parser *p, struct span name, const struct secret_json
         return AWS_FAIL(p->error, "UnsupportedOperation",
                         "Nova KMS does not support the field %s here",
                         text_escape(name, quoted, sizeof(quoted)));
+    }
+    /* A program may forward other enclaves' documents, and rely on AWS's key policy to check them. */
+    if (i == RECIPIENT && !p->out->accepts_recipient) {
+        return AWS_FAIL(p->error, "UnsupportedOperation",
+                        "Nova KMS does not verify the field Recipient. If this program sends only "
+                        "its own enclave's documents, start novakms-agent with "
+                        "--aws-kms-any-recipient");
     }
     if (only_values[i] != NULL && !is_literal(value, only_values[i])) {
         return AWS_FAIL(p->error, "UnsupportedOperation",
@@ -478,7 +528,8 @@ static RC read_body(struct parser *p, struct span body) {
         TRY(unescape(p, &key, &name));
         TRY(add_field(p, name, &value));
     }
-    return operations[p->out->operation].read(p);
+    TRY(operations[p->out->operation].read(p));
+    return has(p, RECIPIENT) ? read_recipient(p) : OK;
 }
 
 RC aws_request_read(struct aws_request *request, struct span target, struct span body,

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses and validates a request of the AWS KMS JSON API. A field that an operation does not implement is
- * refused, because it might change the request's meaning. Pure, any thread. */
+ * refused, because it might change the request's meaning. No I/O. One thread, because of recipient.h. */
 #pragma once
 
 #include "aws_kms/key.h"
+#include "aws_kms/recipient.h"
 #include "base/arena.h"
 #include "base/status.h"
 #include "formats/created_id.h"
@@ -61,6 +62,9 @@ struct aws_request {
     struct span context;   /* Encoded as associated data. */
     struct span signature; /* Or the MAC. */
     struct span algorithm; /* Empty: not given. */
+    /* Receives the plaintext. NULL: the request has no Recipient. */
+    const struct aws_recipient *recipient;
+    bool accepts_recipient;
     bool is_digest;
     uint32_t random_len;      /* Of a data key, or of GenerateRandom. */
     uint32_t limit;           /* Of a list. */
@@ -79,8 +83,8 @@ static inline uint32_t aws_signing_version(const struct aws_request *request) {
     return request->id.version != 0 ? request->id.version : unnamed;
 }
 
-/* Parses the X-Amz-Target header and the body. The caller sets arena, file, id.account and id.region, and zeroes the
- * rest of *request and *error. INVALID with *error; NOMEM; CRYPTO. */
+/* Parses the X-Amz-Target header and the body. The caller sets arena, file, accepts_recipient, id.account and
+ * id.region, and zeroes the rest of *request and *error. INVALID with *error; NOMEM; CRYPTO. */
 RC aws_request_read(struct aws_request *request, struct span target, struct span body,
                     struct aws_error *error);
 /* Checks a request for one key against its key's type, and replaces a message for ECDSA with its

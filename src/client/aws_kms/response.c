@@ -104,6 +104,17 @@ static RC put_blob(struct json *j, const struct aws_request *request,
     return OK;
 }
 
+static RC put_plaintext(struct json *j, const struct aws_request *request, struct span plaintext) {
+    if (request->recipient == NULL) {
+        put_bytes(j, "Plaintext", plaintext);
+        return OK;
+    }
+    struct span envelope = SPAN_EMPTY;
+    TRY(aws_recipient_encrypt(request->recipient, plaintext, request->arena, &envelope));
+    put_bytes(j, "CiphertextForRecipient", envelope);
+    return OK;
+}
+
 static RC put_signature(struct json *j, const struct aws_result *result) {
     uint8_t bytes[SIGNATURE_DER_BYTES_MAX] = { 0 };
     struct writer w = { bytes, 0, sizeof(bytes) };
@@ -180,10 +191,9 @@ static RC put_result(struct json *j, const struct aws_request *request,
         return put_blob(j, request, result);
     case AWS_DECRYPT:
         put_text(j, "EncryptionAlgorithm", spec->algorithm);
-        put_bytes(j, "Plaintext", result->plaintext);
-        return OK;
+        return put_plaintext(j, request, result->plaintext);
     case AWS_GENERATE_DATA_KEY:
-        put_bytes(j, "Plaintext", result->plaintext);
+        TRY(put_plaintext(j, request, result->plaintext));
         return put_blob(j, request, result);
     case AWS_GENERATE_DATA_KEY_WITHOUT_PLAINTEXT:
         return put_blob(j, request, result);
@@ -227,12 +237,13 @@ RC aws_response_write(const struct aws_request *request, const struct aws_result
     if (request->source != NULL) {
         names_len += request->source->id.name.len + request->source->id.spelling.len;
     }
+    const size_t payload_len = result->plaintext.len + result->ciphertext.len +
+                               (request->recipient != NULL ? AWS_RECIPIENT_OVERHEAD_BYTES_MAX : 0);
     struct json j;
     TRY(begin(&j, request->arena,
-              FIXED_BYTES + NAME_FACTOR * names_len +
-                  BASE64_TEXT_BYTES(result->plaintext.len + result->ciphertext.len)));
+              FIXED_BYTES + NAME_FACTOR * names_len + BASE64_TEXT_BYTES(payload_len)));
     if (request->operation == AWS_GENERATE_RANDOM) {
-        put_bytes(&j, "Plaintext", result->plaintext);
+        TRY(put_plaintext(&j, request, result->plaintext));
         return end(&j, out);
     }
     if (request->operation != AWS_DESCRIBE_KEY && request->operation != AWS_CREATE_KEY) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the JSON responses of the AWS KMS API. They may hold plaintexts, so they are built in the request's
- * arena, which is wiped. Pure, any thread. */
+ * arena, which is wiped. No I/O. One thread, because of recipient.h. */
 #pragma once
 
 #include "aws_kms/request.h"

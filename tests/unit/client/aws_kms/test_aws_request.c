@@ -16,6 +16,10 @@ static struct row {
     { "a_blob_as_base64", "VGdGaEFRQUE=", "as base64 text" },
     { "a_ciphertext_of_an_sdk", "AQAAAAEA", "novakmsctl or an SDK" },
     { "that_ciphertext_as_hex", "MDEwMDAwMDA=", "novakmsctl or an SDK" },
+    { "a_blob_of_aws", "AQICAHgA", "looks like a blob of AWS KMS" },
+    { "a_data_key_of_aws", "AQIDAHgA", "looks like a blob of AWS KMS" },
+    { "an_older_blob_of_aws", "AQEBAHgA", "looks like a blob of AWS KMS" },
+    { "a_blob_of_aws_as_base64", "QVFJQ0FIZ0E=", "looks like a blob of AWS KMS" },
     { "other_hex", "ZmZmZg==", "is damaged" },
     { "other_bytes", "//79", "is damaged" },
 };
