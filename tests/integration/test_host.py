@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/host/enclaves and tools/host/self-test, on the simulated hosts of testbed/hosts.py."""
+import argparse
+import contextlib
 import copy
+import hashlib
 import json
 import os
 import re
 import shlex
 import signal
 import socket
-import struct
 import subprocess
 import sys
-import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -20,43 +21,17 @@ import pytest
 from harness import DEADLINE_S, ROOT, Node, eventually, program
 
 sys.path += [str(ROOT / "tools" / name) for name in ("release", "host")]
-import eif  # noqa: E402
 import host_sim  # noqa: E402
 import nsm_sim  # noqa: E402
 import on_host  # noqa: E402
 import report  # noqa: E402
-from hosts import Hosts  # noqa: E402
-from remote import read_image  # noqa: E402
-from slots import Slot  # noqa: E402
-
-SERVING: dict[str, Any] = {
-    "status": "healthy", "cluster": {"registry_address": "0x11", "no_quorum": ""},
-    "node": {"master_secret_initialized": True, "master_secret_hash": "0x22",
-             "former_master_secret_hashes": []}}
+import restart  # noqa: E402
+from hosts import SERVING, Hosts  # noqa: E402
+from remote import Host, read_image  # noqa: E402
+from slots import Failure, Slot  # noqa: E402
 
 
 class Operator(Hosts):
-    def host(self, name: str, vcpus: int = 8) -> Path:
-        root = self.add(name, [f"{self.folder}/{name}/bin/fake-node", "{folder}"], vcpus)
-        (root / "status.json").write_text(json.dumps(SERVING))
-        return root
-
-    def image(self, name: str) -> Path:
-        sections = (1, b"the kernel"), (2, b"quiet"), (3, b"init"), (3, name.encode())
-        body, offsets = b"", []
-        for kind, data in sections:
-            offsets.append(eif.HEADER.size + len(body))
-            body += eif.SECTION_HEADER.pack(kind, 0, len(data)) + data
-        head = eif.HEADER.pack(b".eif", 4, 0, 4, *offsets, *[0] * 28,
-                               *(len(data) for _, data in sections), *[0] * 28, 0)[:-4]
-        path = self.folder / f"{name}.eif"
-        path.write_bytes(head + struct.pack(">I", zlib.crc32(head + body)) + body)
-        pcrs = eif.pcrs(eif.parse(path.read_bytes()))
-        Path(f"{path}.json").write_text(json.dumps({
-            "pcrs": [pcr.hex() for pcr in pcrs], "measurement": eif.measurement(pcrs),
-            "blobs": {"init": "ab"}}))
-        return path
-
     def enclaves(self, *args: str | Path, status: int = 0) -> str:
         done = self.run("enclaves", *args, timeout_s=DEADLINE_S)
         assert done.returncode == status and "Traceback" not in done.stderr, done.stdout + done.stderr
@@ -137,7 +112,7 @@ def test_start_can_be_repeated_after_each_failure(operator: Operator) -> None:
     for fault, message in (("unreachable", "Nothing was started"), ("dnf", "Failed to download"),
                            ("corrupt", "damaged on its way"), ("pcrs", "the build predicted"),
                            ("systemctl-enable", "Failed to connect to bus"), ("boot", "E36"),
-                           ("node", "ends with:\nthe node cannot start?[2J"),
+                           ("node", "ends with:\n  | the node cannot start?[2J"),
                            ("disconnect", "the ssh connection failed")):
         assert pids(root) == {}
         (root / "fault" / fault).touch()
@@ -153,9 +128,131 @@ def test_start_can_be_repeated_after_each_failure(operator: Operator) -> None:
     (root / "fault/systemctl-show").unlink()
     assert "cannot grow" in operator.enclaves("start", "--memory=6000", operator.image("new"), "one",
                                               status=1)
-    os.kill(started["a"], signal.SIGKILL)
-    eventually("the enclave is gone", lambda: not pids(root))
+
+
+def connect(root: Path, port: int = 8442) -> socket.socket:
+    caller = socket.socket(socket.AF_UNIX)
+    caller.settimeout(DEADLINE_S)
+    caller.connect_ex(str(root / f"tcp/{port}"))
+    return caller
+
+
+def slot_of(caller: socket.socket) -> str | None:
+    with contextlib.suppress(OSError):
+        caller.sendall(b"cid\n")
+        return {b"16\n": "a", b"17\n": "b"}.get(caller.recv(3))
+    return None
+
+
+def await_client_port(root: Path, slot: str) -> None:
+    def reaches() -> bool:
+        with connect(root) as caller:
+            return slot_of(caller) == slot
+    eventually(f"the client port reaches slot {slot}", reaches)
+
+
+@pytest.fixture
+def one(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> Host:
+    """The host "one", as the supervisor reaches it."""
+    for name in "PATH", "NOVA_HOSTS":
+        monkeypatch.setenv(name, operator.env[name])
+    return Host("one", argparse.Namespace(user="admin", identity=None))
+
+
+def test_the_client_port_survives_an_upgrade_a_crash_and_a_reboot(operator: Operator, one: Host) -> None:
+    root, new = operator.host("one"), operator.image("new")
+    # Each enclave takes two whole pages of 1 GiB.
+    assert "https://one:8442" in operator.enclaves("start", "--memory=1536", operator.image("o"), "one")
+    await_client_port(root, "a")
+    operator.enclaves("start", "--memory=1536", new, "one")
+    operator.enclaves("stop", "one:8443")
+    await_client_port(root, "b")
+
+    before, crashed = one.survey(), pids(root)
+    os.kill(crashed["b"], signal.SIGKILL)
+    eventually("slot b restarts", lambda: pids(root) not in ({}, crashed))
+    await_client_port(root, "b")
+    assert "8444 already runs" in operator.enclaves("start", new, "one")
+    pytest.raises(Failure, one.reboot, before).match("have changed")
+
+    before = one.survey()
+    one.reboot(before)
+    await_client_port(root, "b")
+    pytest.raises(Failure, one.reboot, before)
+    after, = json.loads(operator.enclaves("list", "--json", "one"))["hosts"]
+    a, b = after["slots"]
+    assert after["boot_id"] != before["boot_id"] and after["client_port"] == 8442 and a["is_free"]
+    assert (b["restart_count"], b["measurement"]) == (2, read_image(new).measurement)
+
+
+def test_clients_are_moved_to_the_slot_that_serves(operator: Operator) -> None:
+    root = operator.host("one")
+    for name in "old", "new":
+        operator.enclaves("start", operator.image(name), "one")
+    running, log = pids(root), root / "journal/nova-kms-clients.service"
+
+    def set_status(cid: int, status: str) -> None:
+        host_sim.save(root / f"vsock/{cid}/status.json", changed("", status=status))
+
+    eventually("both slots serve", lambda: "clients/b is UP" in log.read_text())
+    # While neither slot serves, the first one that runs can tell the reason.
+    for former, cid, status, later in (("a", 16, "unavailable", "b"), ("b", 17, "unavailable", "a"),
+                                       ("a", 17, "healthy", "b")):
+        with connect(root) as caller, connect(root, 8443) as direct:
+            assert slot_of(caller) == former
+            set_status(cid, status)
+            assert caller.recv(1) == b"" and slot_of(direct) == "a"
+        await_client_port(root, later)
+    assert pids(root) == running
+
+
+def test_a_waiting_slot_keeps_its_image_until_it_is_stopped(operator: Operator, one: Host) -> None:
+    root, old = operator.host("one"), operator.image("old")
+    operator.enclaves("start", old, "one")
+    operator.enclaves("start", operator.image("new"), "one")
+    (root / "fault/boot").touch()
+    os.kill(pids(root)["a"], signal.SIGKILL)
+    log = root / "journal/nova-kms-restart@a.service"
+    eventually("the delay grows", lambda: re.search("(?s)in 2 s.*E36.*in 4 s", log.read_text()))
+    assert "slot a: waiting to restart" in operator.enclaves("list", "one")
+    assert "no free slot" in operator.enclaves("start", operator.image("third"), "one", status=1)
+    assert "8443 stopped" in operator.enclaves("stop", "one:8443")
     assert "slot a: free (its enclave of " in operator.enclaves("list", "one")
+
+    (root / "fault/systemctl-kill").touch()  # The restarts are disabled before the signal.
+    operator.enclaves("stop", "--destroy", one.survey()["slots"][1]["id"], "one:8444", status=1)
+    assert re.search("(?s)will not restart.*enclaves install one", operator.enclaves("list", "one"))
+    pytest.raises(Failure, one.reboot, one.survey()).match("slot b would not restart")
+    running = pids(root)
+    operator.enclaves("install", "one")
+    assert [slot["will_restart"] for slot in one.survey()["slots"]] == [False, True]
+    assert pids(root) == running
+
+
+def test_the_backoff_is_bounded() -> None:
+    assert [restart.delay_s(count) for count in (0, 1, 4, 5, 10**9)] == [2, 4, 32, 60, 60]
+
+
+def test_a_host_cannot_add_lines_or_stall_its_caller(operator: Operator, one: Host) -> None:
+    response, text = operator.host("one") / "fault/response", "x\nforged"
+    survey = one.survey()
+    a, b = survey["slots"]
+    a.update(is_running=True, is_free=False)
+    for name in (*a, "error", "objection"):
+        slot = {**a, "objection": "x", name: text}
+        response.write_text(json.dumps({**survey, **slot, "slots": [slot, b]}))
+        for command in ("list", "one"), ("stop", "one:8443"):
+            done = operator.run("enclaves", *command, timeout_s=DEADLINE_S)
+            assert not re.search("(?m)^(forged|Traceback)", done.stdout + done.stderr), name
+    for malformed in "{}", "[" * 100000, json.dumps({**survey, "slots": [b, b]}):
+        response.write_text(malformed)
+        pytest.raises(Failure, one.survey)
+    response.unlink()
+    os.mkfifo(response)
+    pytest.raises(Failure, one.survey, 0.5).match("no response within")
+    response.unlink()
+    response.symlink_to("/dev/zero")
+    pytest.raises(Failure, one.survey).match("too long")
 
 
 def test_start_refuses_unsuitable_hosts_and_images(operator: Operator) -> None:
@@ -240,7 +337,8 @@ def self_test(operator: Operator, *args: str, image: str = "test") -> dict[str, 
                         timeout_s=DEADLINE_S)
     lines = {found[1]: found[0]
              for found in re.finditer(r"(?m)^(?:passed|FAILED|NOT RUN) +(\S+).*", done.stdout)}
-    assert done.returncode == 1 and list(lines) == list(report.CHECKS), done.stdout + done.stderr
+    expected = [*report.CHECKS, *["role"] * ("--role" in args)]
+    assert done.returncode == 1 and list(lines) == expected, done.stdout + done.stderr
     assert pids(root) == before and "i-0123" not in done.stdout
     return lines
 
@@ -251,14 +349,25 @@ def outcomes(lines: dict[str, str], *names: str) -> set[str]:
 
 def test_self_test_beside_a_node(operator: Operator, nsm: nsm_sim.Nsm) -> None:
     operator.enclaves("start", operator.image("old"), "one")
-    lines = self_test(operator)
+    role = "arn:aws:iam::123456789012:role/Webserver"
+    nsm.pcrs[3] = hashlib.sha384(bytes(48) + role.encode()).digest()
+    lines = self_test(operator, "--role", role)
+    assert re.match(f"passed .*{nsm.pcrs[3].hex()}", lines["role"])
     assert outcomes(lines, "boot", "vsock-out", "vsock-in", "loopback", "device", "pcrs", "clock-read",
                     "entropy", "exit") == {"passed"}, lines
     assert re.match("FAILED .* AWS has not signed the document", lines["signature"])
     assert re.match("FAILED .* moved the clock by -?[0-9]{1,3} ms", lines["clock-set"])  # As simulated.
 
     nsm.clock_offset_ms = 3_600_000
-    assert outcomes(self_test(operator, image="other"), "pcrs", "clock-offset") == {"FAILED"}
+    lines = self_test(operator, "--role", role + "2", image="other")
+    assert outcomes(lines, "pcrs", "clock-offset", "role") == {"FAILED"}
+
+
+def test_self_test_shows_the_console_of_a_silent_enclave(operator: Operator) -> None:
+    operator.add("one", ["echo", "Kernel panic in i-0123456789abcdef0"])
+    done = operator.run("self-test", "one", "--image", operator.image("test"), timeout_s=DEADLINE_S)
+    assert done.returncode == 1 and re.findall(r"FAILED +(\S+)", done.stdout) == ["boot"]
+    assert "  | Kernel panic in [id]\n" in done.stdout
 
 
 def test_self_test_never_passes_what_did_not_run(operator: Operator, nsm: nsm_sim.Nsm) -> None:
@@ -284,14 +393,16 @@ def test_the_report_needs_evidence_for_every_check(operator: Operator) -> None:
             *(f"passed {name} yes" for name in report.CHECKS
               if name not in report.OF_THE_HOST and "vsock" not in name), "end"]
 
-    def render(lines: list[str], inbound: bool = True) -> tuple[str, bool]:
+    def render(lines: list[str], inbound: bool = True, echo: str = "ab") -> tuple[str, bool]:
         timed = [(5, line) for line in lines]
         record = {"has_booted": True, "has_exited": "end" in lines, "connections": {
-            "vsock-out": {"sha256": "ab", "lines": timed, "error": ""},
-            "vsock-in": {"sha256": "ab", "lines": timed if inbound else [], "error": "reset"}}}
+            "vsock-out": {"sha256": "ab", "echo_sha256": echo, "lines": timed, "error": ""},
+            "vsock-in": {"sha256": "ab", "echo_sha256": "ab", "lines": timed if inbound else [],
+                         "error": "reset"}}}
         return report.render({}, report.judge(record, image))
 
     assert render(sent)[1]
+    assert re.search("FAILED +vsock-out .*out of the enclave", render(sent, echo="cd")[0])
     assert not any(render(sent[:index] + sent[index + 1:])[1] for index in range(len(sent)))
     for old in "4.14.256-209.484.amzn2.x86_64", "6.6.61":
         assert re.search("FAILED +kernel ", render([line.replace("6.6.62", old) for line in sent])[0])

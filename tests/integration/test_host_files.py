@@ -25,7 +25,7 @@ from harness import DEADLINE_S, ROOT, eventually
 
 sys.path.append(str(ROOT / "tools/host"))
 from host_sim import Unit, command_of, read_unit  # noqa: E402
-from slots import SLOTS  # noqa: E402
+from slots import CLIENT_PORT, SLOTS  # noqa: E402
 
 FILES = ROOT / "tools/host/files"
 CLONE_NEWNET = 0x40000000
@@ -173,13 +173,25 @@ def test_a_relay_keeps_its_connections(name: str) -> None:
     assert "TasksMax" not in relay or int(relay["TasksMax"][0]) > 2 * int(children)
 
 
-def test_nothing_in_systemd_stops_or_restarts_an_enclave() -> None:
+@pytest.mark.parametrize("name", ["ingress@", "pages@", "egress"])
+def test_a_relay_writes_at_most_16_kib(name: str) -> None:
+    """A SEQPACKET socket in place of vsock shows the size of a write."""
+    command = command_of(unit(name), {"TLS_PORT": "", "PAGES_PORT": "", "CID": ""})[:-2]
+    near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with near, far:
+        subprocess.run([*command, "-u", "OPEN:/dev/zero,readbytes=65536", "STDOUT"], stdout=far.fileno(),
+                       check=True, timeout=DEADLINE_S)
+        assert 0 < len(near.recv(65536)) <= 16384
+
+
+def test_nothing_in_systemd_stops_an_enclave() -> None:
     enclave = unit("enclave@")
     assert set(enclave) == {"Description", "After", "RefuseManualStop", "IgnoreOnIsolate", "Type",
                             "StartLimitIntervalSec", "EnvironmentFile", "RuntimeDirectory", "ExecStart",
                             "Environment", "TimeoutStartSec", "Restart", "OOMScoreAdjust", "OOMPolicy"}
     assert enclave["RefuseManualStop"] + enclave["Restart"] + enclave["Type"] == ["yes", "no", "forking"]
     assert enclave["Environment"] == ["NITRO_CLI_SOCKETS_PATH=/run/nova-kms-enclave-a"]
+    assert enclave["TimeoutStartSec"] == ["infinity"]
     assert not re.search("debug|console", enclave["ExecStart"][0])
     for path in FILES.glob("*.service"):
         assert "enclave@" not in str(read_unit(path.read_text()))
@@ -211,7 +223,7 @@ def test_no_parameter_can_stop_or_replace_a_host(template: Any) -> None:
                     if f"'Ref': '{name}'" in str(found) or "${" + name + "}" in str(found)]
              for name in template["Parameters"]}
     assert users == {**dict.fromkeys(("ImageId", "KeyName", "InstanceType", "Note"), ["Settings"]),
-                     **dict.fromkeys(("OperatorCidr", "ClientCidr"), ["Firewall"]),
+                     **dict.fromkeys(("OperatorCidr", "ClientCidr", "ClientPrefixList"), ["Firewall"]),
                      **{f"Host{number}Version": [f"Host{number}"] for number in "123"}}
     for name, host in of_type(template, "Instance").items():
         assert set(host) == {"LaunchTemplate", "NetworkInterfaces", "Tags"}
@@ -242,10 +254,13 @@ def test_three_hosts_in_three_zones(template: Any) -> None:
     sizes = template["Parameters"]["InstanceType"]
     assert [name for name in (sizes["Default"], "m7a.4xlarge", "c6i.xlarge", "c7g.2xlarge", "t3.2xlarge")
             if re.fullmatch(sizes["AllowedPattern"], name)] == [sizes["Default"], "m7a.4xlarge"]
-    opened = {(rule["FromPort"], rule["ToPort"], *rule["CidrIp"].values())
-              for rule in resources["Firewall"]["SecurityGroupIngress"]}
+    *rules, optional = resources["Firewall"]["SecurityGroupIngress"]
+    listed = optional["If"][1]
+    assert (listed["FromPort"], listed["ToPort"]) == (CLIENT_PORT, SLOTS[1].tls_port)
+    opened = {(rule["FromPort"], rule["ToPort"], *rule["CidrIp"].values()) for rule in rules}
     sources = "ClientCidr", "${Address1}/32", "${Address2}/32", "${Address3}/32"
-    assert opened == {(22, 22, "OperatorCidr"),
+    assert opened == {(22, 22, "OperatorCidr"), (CLIENT_PORT, CLIENT_PORT, "OperatorCidr"),
+                      (CLIENT_PORT, SLOTS[0].tls_port, "ClientCidr"),
                       (SLOTS[0].pages_port, SLOTS[1].pages_port, "OperatorCidr"),
                       *((slot.tls_port, slot.tls_port, "OperatorCidr") for slot in SLOTS),
                       *((SLOTS[0].tls_port, SLOTS[1].tls_port, source) for source in sources)}

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Three hosts for Nova KMS, in three availability zones. Create them with:
 #
-#   aws cloudformation deploy --template-file tools/host/cloudformation.yaml --stack-name nova-kms \
+#   aws cloudformation deploy --template-file tools/host/cloudformation.yaml --stack-name nova-kms --disable-rollback \
 #     --parameter-overrides KeyName=KEY OperatorCidr=ADDRESS/32 ClientCidr=RANGE ImageId=$(aws ssm get-parameter \
 #     --name /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64 --query Parameter.Value --output text)
+#
+# The region's quotas must leave room for 24 on-demand vCPUs, three Elastic IP addresses and one VPC. After a failure,
+# fix the cause and repeat the command. A rollback would retain the addresses, and the retry would need three more.
 #
 # A host that stops loses its enclaves' memory, so no update may stop or replace one:
 #
@@ -21,7 +24,7 @@
 #      aws ec2 modify-instance-attribute --instance-id ID --no-disable-api-stop
 #      aws ec2 terminate-instances --instance-ids ID
 #      aws ec2 wait instance-terminated --instance-ids ID
-#   3. Update the stack with Host2Version set to that version.
+#   3. Update the stack with Host2Version set to that version, and without --disable-rollback.
 #   4. Run "ssh-keygen -R ADDRESS", and "tools/host/enclaves start" for the host.
 AWSTemplateFormatVersion: "2010-09-09"
 Description: Three AWS Nitro Enclaves hosts for Nova KMS
@@ -49,6 +52,12 @@ Parameters:
     Description: The public addresses of applications and custodians, which may reach the nodes. 0.0.0.0/0 is anyone.
     AllowedPattern: '(\d{1,3}\.){3}\d{1,3}/([12]?\d|3[0-2])'
     ConstraintDescription: must be an IPv4 range, such as 198.51.100.0/24
+  ClientPrefixList:
+    Type: String
+    Description: Optional. A managed prefix list of further client ranges, with a maximum of up to 40 entries.
+    Default: ""
+    AllowedPattern: '(pl-[0-9a-f]+)?'
+    ConstraintDescription: must be empty, or the id of a prefix list, such as pl-0123456789abcdef0
   Note:
     Type: String
     Description: Describes the launch template's version. Change it to get a new version with the same settings.
@@ -69,6 +78,9 @@ Parameters:
     Description: The launch template's version for host 3. Change it only after terminating that host.
     Default: "1"
     AllowedPattern: '[1-9]\d*'
+
+Conditions:
+  HasClientPrefixList: !Not [!Equals [!Ref ClientPrefixList, ""]]
 
 Resources:
   Vpc:
@@ -122,6 +134,13 @@ Resources:
         - {IpProtocol: tcp, FromPort: 8443, ToPort: 8444, CidrIp: !Sub "${Address1}/32", Description: host 1}
         - {IpProtocol: tcp, FromPort: 8443, ToPort: 8444, CidrIp: !Sub "${Address2}/32", Description: host 2}
         - {IpProtocol: tcp, FromPort: 8443, ToPort: 8444, CidrIp: !Sub "${Address3}/32", Description: host 3}
+        # The client port has rules of its own, so that an update of an older stack removes no rule.
+        - {IpProtocol: tcp, FromPort: 8442, ToPort: 8442, CidrIp: !Ref OperatorCidr, Description: client port}
+        - {IpProtocol: tcp, FromPort: 8442, ToPort: 8443, CidrIp: !Ref ClientCidr, Description: client port}
+        - !If
+          - HasClientPrefixList
+          - {IpProtocol: tcp, FromPort: 8442, ToPort: 8444, SourcePrefixListId: !Ref ClientPrefixList, Description: clients}
+          - !Ref AWS::NoValue
       SecurityGroupEgress:
         - {IpProtocol: tcp, FromPort: 443, ToPort: 443, CidrIp: 0.0.0.0/0, Description: packages and chain sources}
         - {IpProtocol: tcp, FromPort: 1024, ToPort: 65535, CidrIp: 0.0.0.0/0, Description: nodes and chain sources}
@@ -296,6 +315,9 @@ Outputs:
   Hosts:
     Description: The arguments for tools/host/enclaves
     Value: !Sub "${Address1} ${Address2} ${Address3}"
+  ClientUrls:
+    Description: The addresses for applications, which no upgrade or reboot changes
+    Value: !Sub "https://${Address1}:8442,https://${Address2}:8442,https://${Address3}:8442"
   InstanceIds:
     Value: !Sub "${Host1} ${Host2} ${Host3}"
   LatestVersion:

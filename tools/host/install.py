@@ -6,11 +6,14 @@ import hashlib
 import pathlib
 import shutil
 
-from slots import ROOT, SLOTS, STATE, Failure, Slot, run, say, write
+from slots import ROOT, SLOTS, STATE, Failure, Slot, is_active, run, say, sync_folder, write
 
 FILES = pathlib.Path(__file__).with_name("files")
-PACKAGES = {"nitro-cli": "aws-nitro-enclaves-cli", "socat": "socat", "squid": "squid"}
+PACKAGES = {"nitro-cli": "aws-nitro-enclaves-cli", "socat": "socat", "squid": "squid",
+            "haproxy": "haproxy"}
 PROXY = "nova-kms-proxy.service"
+CLIENTS = "nova-kms-clients.service"
+RESTARTS = [f"nova-kms-restart@{slot.name}.service" for slot in SLOTS]
 SHARED_RELAYS = "nova-kms-egress.service", "nova-kms-log.service"
 ALLOCATOR = "nitro-enclaves-allocator.service"
 
@@ -32,32 +35,55 @@ def programs(*names: str) -> None:
         raise Failure("/dev/nitro_enclaves is missing; launch the instance with Nitro Enclaves enabled")
 
 
+def load(record: str, sources: list[pathlib.Path], *commands: list[str]) -> None:
+    """Runs the systemctl commands, unless they have already succeeded for these sources."""
+    version = hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()
+    if not (STATE / record).exists() or (STATE / record).read_text() != version:
+        for command in commands:
+            run("systemctl", *command)
+        write(STATE / record, version.encode())
+
+
 def units() -> None:
-    """Installs files/. After a change, the relays restart without closing their connections."""
-    sources = sorted(FILES.iterdir())
+    """Installs files/. After a change, the slots' relays restart without closing their connections.
+    The client port does close them, so it restarts only if its own files have changed."""
+    sources = [*sorted(FILES.iterdir()), FILES.with_name("slots.py"), FILES.with_name("restart.py")]
     for source in sources:
         folder = "etc/systemd/system" if source.suffix == ".service" else "usr/local/lib/nova-kms"
         write(ROOT / folder / source.name, source.read_bytes(), 0o644 if source.suffix else 0o755)
-    version = hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()
-    loaded = STATE / "loaded-version"
     run("systemctl", "daemon-reload")
-    if not loaded.exists() or loaded.read_text() != version:
-        run("systemctl", "try-reload-or-restart", PROXY)
-        run("systemctl", "try-restart", *SHARED_RELAYS,
-            *(unit for slot in SLOTS for unit in slot.relays))
-        write(loaded, version.encode())
+    load("loaded-version", sources, ["try-reload-or-restart", PROXY],
+         ["try-restart", *SHARED_RELAYS, *RESTARTS, *(unit for slot in SLOTS for unit in slot.relays)])
+    load("loaded-clients-version", [FILES / CLIENTS, FILES / "haproxy.cfg"], ["try-restart", CLIENTS])
 
 
-def relays(slot: Slot) -> None:
-    run("systemctl", "enable", "--now", PROXY, *SHARED_RELAYS, *slot.relays)
+def services(used: list[Slot]) -> None:
+    """Runs what these slots need, now and after every reboot."""
+    run("systemctl", "enable", ALLOCATOR)
+    run("systemctl", "enable", "--now", PROXY, *SHARED_RELAYS, CLIENTS, *RESTARTS,
+        *(unit for slot in used for unit in slot.relays))
+    sync_folder(ROOT / "etc/systemd/system/multi-user.target.wants")
+    for slot in set(SLOTS) - set(used):
+        close_ports(slot)
 
 
-def check_relays() -> None:
+def close_ports(slot: Slot) -> None:
+    """The relays of a free slot would log an error for every health check."""
+    if slot.settings():
+        run("systemctl", "disable", "--now", *slot.relays)
+
+
+def check_services() -> None:
     """A node responds even without egress, and systemd calls a unit started once it has forked."""
-    for unit in PROXY, *SHARED_RELAYS:
-        shown = run("systemctl", "show", "--property=ActiveState", unit)
-        if "ActiveState=active" not in shown.split():
+    for unit in PROXY, *SHARED_RELAYS, CLIENTS, *RESTARTS:
+        if not is_active(unit):
             raise Failure(f"the enclave runs, but {unit} does not. See 'journalctl -u {unit}'")
+
+
+def whole_gib(memory_mib: int) -> int:
+    """Returns the MiB that an enclave may occupy. AWS's allocator prefers pages of 1 GiB, and nitro-cli
+    takes whole pages."""
+    return -(-memory_mib // 1024) * 1024
 
 
 def pool() -> tuple[int, int]:
@@ -73,7 +99,7 @@ def reserve(cpus: int, memory_mib: int, slot_count: int) -> None:
     """Makes room for a new enclave, and on an idle host for slot_count of them. Never shrinks the pool,
     and cannot change it while any enclave runs."""
     have_cpus, have_mib = pool()
-    running = [slot.settings() for slot in SLOTS if not slot.is_free()]
+    running = [slot.settings() for slot in SLOTS if slot.is_running()]
     if running or any((ROOT / "run/nitro_enclaves").glob("*.sock")):
         free_cpus = have_cpus - sum(int(settings["CPUS"]) for settings in running)
         free_mib = have_mib - sum(int(settings["MEMORY_MIB"]) for settings in running)
@@ -81,7 +107,8 @@ def reserve(cpus: int, memory_mib: int, slot_count: int) -> None:
             raise Failure(f"the enclave needs {cpus} CPUs and {memory_mib} MiB, but the pool has only "
                           f"{free_cpus} and {free_mib} left. It cannot grow while an enclave runs")
         return
-    cpus, memory_mib = max(have_cpus, cpus * slot_count), max(have_mib, memory_mib * slot_count)
+    cpus = max(have_cpus, cpus * slot_count)
+    memory_mib = max(have_mib, whole_gib(memory_mib) * slot_count)
     if (cpus, memory_mib) == (have_cpus, have_mib):
         return
     say(f"reserving {cpus} CPUs and {memory_mib} MiB for enclaves")

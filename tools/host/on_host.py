@@ -4,16 +4,17 @@
 remote.py copies it to a temporary folder, with request.json and sometimes image.eif. It prints its
 result as JSON, and its progress on standard error. One request runs on a host at a time."""
 import base64
-import fcntl
+import contextlib
 import json
 import os
 import pathlib
 import time
-from typing import Optional
+from typing import Callable, Optional
 
 import install
 import probe
-from slots import ROOT, SELF_TEST, SLOTS, STATE, Failure, Json, Slot, journal, say
+from slots import (CLIENT_PORT, ROOT, SELF_TEST, SLOTS, Failure, Json, Slot, host_lock, is_active,
+                   journal, run)
 
 HERE = pathlib.Path(__file__).parent
 BLOBS = ROOT / "usr/share/nitro_enclaves/blobs"
@@ -21,7 +22,8 @@ NODE_WAIT_S = 120
 
 
 def survey(request: Json) -> Json:
-    return {"boot_id": (ROOT / "proc/sys/kernel/random/boot_id").read_text(),
+    return {"boot_id": (ROOT / "proc/sys/kernel/random/boot_id").read_text().strip(),
+            "client_port": CLIENT_PORT if is_active(install.CLIENTS) else None,
             "slots": [slot.describe() for slot in SLOTS]}
 
 
@@ -29,7 +31,7 @@ def free_slot() -> Slot:
     slot = next((slot for slot in SLOTS if slot.is_free()), None)
     if slot is None:
         raise Failure("both slots are in use; 'tools/host/enclaves list' shows them")
-    if not SELF_TEST.is_free():  # Its command was interrupted, or this request would not have the lock.
+    if SELF_TEST.is_running():  # Its command was interrupted, or this request would not have the lock.
         SELF_TEST.stop()
     return slot
 
@@ -37,7 +39,7 @@ def free_slot() -> Slot:
 def wait_for_node(slot: Slot) -> None:
     deadline = time.monotonic() + NODE_WAIT_S
     while slot.status() is None:
-        if slot.is_free():
+        if not slot.is_running():
             raise Failure(f"the enclave has exited. The log of slot {slot.name} ends with:\n"
                           f"{journal('--identifier=nova-kms-' + slot.name, '--identifier=nova-kms')}")
         if time.monotonic() > deadline:
@@ -46,23 +48,45 @@ def wait_for_node(slot: Slot) -> None:
         time.sleep(0.5)
 
 
-def start(request: Json) -> Json:
-    install.programs("nitro-cli", "socat", "squid")
+def install_files() -> list[Slot]:
+    """Returns the slots in use."""
+    install.programs("nitro-cli", "socat", "squid", "haproxy")
     install.units()
-    copies = [slot for slot in SLOTS
-              if not slot.is_free() and slot.settings().get("MEASUREMENT") == request["measurement"]]
-    is_new = len(copies) < request["copies"]
-    if is_new:
-        slot = free_slot()
+    return [slot for slot in SLOTS if not slot.is_free()]
+
+
+def keep_running(used: list[Slot]) -> None:
+    """Also enables the restarts of enclaves that version 0.5.0 has started."""
+    for slot in used:
+        slot.enable_restarts()
+    install.check_services()
+
+
+def update(request: Json) -> Json:
+    used = install_files()
+    install.services(used)
+    keep_running(used)
+    return {}
+
+
+def start(request: Json) -> Json:
+    used = install_files()
+    copies = [slot for slot in used if slot.settings().get("MEASUREMENT") == request["measurement"]]
+    running = [slot for slot in copies if slot.is_running()]
+    is_new = len(running) < request["copies"]
+    if is_new:  # A slot that waits to restart this image is started at once.
+        waiting = [slot for slot in copies if slot not in running]
+        slot = waiting[0] if waiting else free_slot()
         install.reserve(request["cpus"], request["memory_mib"], len(SLOTS))
         slot.prepare(HERE / "image.eif", request)
     else:
-        slot = max(copies, key=lambda copy: int(copy.settings()["STARTED_UNIX_MS"]))
-    install.relays(slot)
+        slot = max(running, key=lambda copy: int(copy.settings()["STARTED_UNIX_MS"]))
+    used = sorted({*used, slot})
+    install.services(used)
     if is_new:
         slot.start()
     wait_for_node(slot)
-    install.check_relays()
+    keep_running(used)  # An image that has never responded is not restarted.
     return {**slot.describe(), "is_new": is_new}
 
 
@@ -86,17 +110,29 @@ def objection(node: Optional[Json], other: Optional[Json]) -> Optional[str]:
 def stop(request: Json) -> Json:
     slot, other = SLOTS if request["port"] == SLOTS[0].tls_port else reversed(SLOTS)
     found = slot.describe()
-    if found["is_free"]:
-        return found
-    if request["id"] is None:
-        reason = objection(slot.status(), None if other.is_free() else other.status())
+    if found["is_running"] and request["id"] is None:
+        reason = objection(slot.status(), other.status() if other.is_running() else None)
         if reason:
             return {**found, "objection": reason}
-    elif request["id"] != found["id"]:
+    elif found["is_running"] and request["id"] != found["id"]:
         raise Failure("the enclave at this URL is not the one that --destroy names; "
                       "nothing was stopped")
     slot.stop()
-    return {**found, "was_stopped": True}
+    install.close_ports(slot)
+    return {**found, "was_stopped": not found["is_free"]}
+
+
+def reboot(request: Json) -> Json:
+    """The caller has decided that the cluster can spare the enclaves of an earlier survey."""
+    now = survey({})
+    if (now["boot_id"], [slot["id"] for slot in now["slots"]]) != (request["boot_id"], request["ids"]):
+        raise Failure("it was not rebooted, because its enclaves have changed since they were checked")
+    for slot, unit in zip(now["slots"], install.RESTARTS):
+        if slot["is_running"] and not (slot["will_restart"] and is_active(unit)):
+            raise Failure(f"it was not rebooted, because slot {slot['name']} would not restart. "
+                          "Run 'tools/host/enclaves install' for this host first")
+    run("systemctl", "--no-block", "reboot")
+    return {}
 
 
 def blobs(request: Json) -> Json:
@@ -115,24 +151,21 @@ def self_test(request: Json) -> Json:
     return probe.run_enclave(request["timeout_s"])
 
 
-def main() -> None:
+def serve(actions: dict[str, Callable[[Json], Json]]) -> None:
+    """Performs request.json. Only a survey runs without the host's lock."""
     os.umask(0o022)
     request = json.loads((HERE / "request.json").read_text())
-    actions = {action.__name__: action for action in (survey, start, stop, blobs, self_test)}
-    STATE.mkdir(parents=True, exist_ok=True)
-    with (STATE / "lock").open("w") as lock:
-        try:
+    try:
+        with contextlib.ExitStack() as held:
             if request["action"] != "survey":
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            say("waiting for another command on this host")
-            fcntl.flock(lock, fcntl.LOCK_EX)
-        try:
+                # After a wait, the cluster may no longer be able to spare this host.
+                held.enter_context(host_lock(may_wait=request["action"] != "reboot"))
             result = actions[request["action"]](request)
-        except (Failure, OSError) as error:
-            result = {"error": str(error)}
+    except (Failure, OSError) as error:
+        result = {"error": str(error)}
     print("\n" + json.dumps(result))
 
 
 if __name__ == "__main__":
-    main()
+    serve({action.__name__: action
+           for action in (survey, update, start, stop, reboot, blobs, self_test)})

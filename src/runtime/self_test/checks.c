@@ -20,7 +20,7 @@
 #include "nitro/nsm.h"
 #include "nitro/vsock.h"
 
-#define PCR_COUNT 3
+#define PCR_COUNT 4 /* The image's three, and that of the host's IAM role. */
 #define CLOCK_STEP_MS 60000
 #define CLOCK_TOLERANCE_MS 1000
 #define LOCKED_MIB 64 /* More than any default limit. */

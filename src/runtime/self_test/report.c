@@ -14,6 +14,7 @@
 
 #define WAIT_MS 30000
 #define CONNECT_PAUSE_MS 250
+#define WRITE_BYTES_MAX ((size_t)16 * 1024) /* As in the runtime's relay. */
 #define LINE_BYTES (STATUS_TEXT_BYTES + 128)
 
 static bool wait_for(int fd, short events) {
@@ -31,7 +32,8 @@ static void drop(int *fd) {
 static RC send_all(int fd, struct span rest) {
     while (rest.len > 0) {
         ENSURE(wait_for(fd, POLLOUT), TIMEOUT);
-        ssize_t sent = send(fd, rest.ptr, rest.len, MSG_NOSIGNAL);
+        size_t len = rest.len < WRITE_BYTES_MAX ? rest.len : WRITE_BYTES_MAX;
+        ssize_t sent = send(fd, rest.ptr, len, MSG_NOSIGNAL);
         ENSURE(sent > 0, IO);
         rest = (struct span){ rest.ptr + sent, rest.len - (size_t)sent };
     }
@@ -52,7 +54,8 @@ static RC answer_challenge(int fd, uint8_t hash[static SHA256_BYTES], struct sta
     hex_encode((struct span){ hash, SHA256_BYTES }, text);
     TRY(send_all(fd, SPAN_LIT("challenge ")));
     TRY(send_all(fd, span_str(text)));
-    return send_all(fd, SPAN_LIT("\n"));
+    TRY(send_all(fd, SPAN_LIT("\necho\n")));
+    return send_all(fd, (struct span){ bytes, sizeof(bytes) });
 }
 
 static RC connect_once(int *fd, struct status *why) {
@@ -68,23 +71,31 @@ static RC connect_once(int *fd, struct status *why) {
                 error);
 }
 
-/* The host's listener may start after the enclave. */
-static RC open_out(int *fd, struct status *why) {
+/* The host's relay may start after the enclave, and accepts before anything listens behind it. */
+static RC exchange_out(int *fd, uint8_t hash[static SHA256_BYTES], struct status *why) {
     uint64_t deadline_at_ms = clock_mono_ms() + WAIT_MS;
-    struct rc rc = connect_once(fd, why);
-    while (rc.err != E_OK && clock_mono_ms() < deadline_at_ms) {
+    for (;;) {
+        struct rc rc = connect_once(fd, why);
+        if (rc.err == E_OK) {
+            rc = answer_challenge(*fd, hash, why);
+        }
+        if (rc.err == E_OK || clock_mono_ms() >= deadline_at_ms) {
+            return rc;
+        }
+        drop(fd);
         (void)poll(NULL, 0, CONNECT_PAUSE_MS);
-        rc = connect_once(fd, why);
     }
-    return rc;
 }
 
-static RC open_in(int *fd, struct status *why) {
+static RC exchange_in(int *fd, uint8_t hash[static SHA256_BYTES], struct status *why) {
     int listener = -1;
     TRY(vsock_listen(SELF_TEST_ENCLAVE_PORT, &listener, why));
     *fd = wait_for(listener, POLLIN) ? accept(listener, NULL, NULL) : -1;
     drop(&listener);
-    return *fd >= 0 ? OK : FAIL(why, TIMEOUT, "no connection arrived in %d s", WAIT_MS / 1000);
+    if (*fd < 0) {
+        return FAIL(why, TIMEOUT, "no connection arrived in %d s", WAIT_MS / 1000);
+    }
+    return answer_challenge(*fd, hash, why);
 }
 
 bool self_test_report_init(struct self_test_report *report) {
@@ -93,10 +104,8 @@ bool self_test_report_init(struct self_test_report *report) {
     *report = (struct self_test_report){ .fds = { -1, -1 } };
     for (int idx = 0; idx < SELF_TEST_DIRECTION_COUNT; idx++) {
         int *fd = &report->fds[idx];
-        struct rc rc = idx == SELF_TEST_OUT ? open_out(fd, &why[idx]) : open_in(fd, &why[idx]);
-        if (rc.err == E_OK) {
-            rc = answer_challenge(*fd, report->challenge, &why[idx]);
-        }
+        struct rc rc = idx == SELF_TEST_OUT ? exchange_out(fd, report->challenge, &why[idx])
+                                            : exchange_in(fd, report->challenge, &why[idx]);
         if (rc.err != E_OK) {
             status_complete(&why[idx], rc);
             drop(fd);
@@ -105,6 +114,7 @@ bool self_test_report_init(struct self_test_report *report) {
     for (int idx = 0; idx < SELF_TEST_DIRECTION_COUNT; idx++) {
         if (report->fds[idx] < 0) {
             self_test_report_line(report, "failed %s %s", names[idx], why[idx].text);
+            (void)fprintf(stderr, "nova-self-test: %s: %s\n", names[idx], why[idx].text);
         }
     }
     return report->fds[SELF_TEST_OUT] >= 0 || report->fds[SELF_TEST_IN] >= 0;

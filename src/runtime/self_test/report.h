@@ -7,6 +7,7 @@
  * reads the lines that follow:
  *
  *     challenge SHA256           the hash of those bytes
+ *     echo                       followed by those bytes themselves
  *     begin CHECK                shows where a hang occurred
  *     passed|failed|skipped CHECK TEXT
  *     fact NAME VALUE            for the host to compare

@@ -1,14 +1,15 @@
 #!/usr/bin/python3 -IS
 # SPDX-License-Identifier: Apache-2.0
-"""Stand-ins for the programs that tools/host runs: ssh, sudo, dnf, systemd's tools, nitro-cli and squid.
+"""Stand-ins for the programs that tools/host runs: ssh, sudo, dnf, systemd's tools, nitro-cli and Squid.
 
 hosts.py links this file under each name. A host is a folder, which ssh passes on as NOVA_HOST_ROOT.
-systemctl runs the installed unit files. socat is the real one, with Unix sockets in that folder in place
-of vsock and TCP. The file fault/NAME switches a fault on.
+systemctl runs the installed unit files. socat and HAProxy are real, with Unix sockets in that folder in
+place of vsock and TCP. The file fault/NAME switches a fault on.
 
 nitro-cli follows the sources of aws-nitro-enclaves-cli: run-enclave leaves a daemon that exits with the
 enclave and on SIGTERM, and the allocator fails while an enclave runs. Exit statuses and the wording of
 messages are approximate."""
+import contextlib
 import json
 import os
 import re
@@ -22,7 +23,10 @@ from typing import Any, NoReturn, Optional
 
 ROOT = Path(os.environ.get("NOVA_HOST_ROOT", "/nonexistent"))
 SELF = Path(__file__).resolve()
-PROGRAMS = {"aws-nitro-enclaves-cli": "nitro-cli", "socat": "socat", "squid": "squid"}
+PROGRAMS = {"aws-nitro-enclaves-cli": "nitro-cli", "socat": "socat", "squid": "squid",
+            "haproxy": "haproxy"}
+ALLOCATOR = "nitro-enclaves-allocator.service"
+WANTED = ROOT / "etc/systemd/system/multi-user.target.wants"
 CPU_POOL = ROOT / "sys/module/nitro_enclaves/parameters/ne_cpus"
 PAGES = ROOT / "sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
 Unit = dict[str, list[str]]
@@ -77,6 +81,8 @@ def ssh(args: list[str]) -> None:
     if has_fault("banner", root):
         print("Welcome\x1b[2J", file=sys.stderr)
     sent = sys.stdin.buffer.read()
+    if has_fault("response", root):
+        os.execv("/bin/cat", ["cat", root / "fault/response"])
     if has_fault("corrupt", root):
         sent = sent.replace(b"the kernel", b"the kerneL")
     env = {"NOVA_HOST_ROOT": str(root), "PATH": str(root / "bin"), "TMPDIR": str(root / "tmp")}
@@ -106,13 +112,20 @@ def dnf(args: list[str]) -> None:
             (ROOT / "bin" / PROGRAMS[package]).symlink_to(SELF)
 
 
+def haproxy(args: list[str]) -> None:
+    env = {name: re.sub(r"^[\d.]+:", "unix@tcp/", value) for name, value in os.environ.items()}
+    os.chdir(ROOT)
+    os.execvpe("haproxy", ["haproxy", "-n", "256", *args],
+               {**env, "PATH": f"{SELF.parents[3]}/.cache/bin:/usr/sbin"})
+
+
 def socat(args: list[str]) -> None:
     for pattern, path in ((r"VSOCK-LISTEN:(\d+)", r"LISTEN:vsock/parent-\1,unlink-early,unlink-close=0"),
                           (r"VSOCK-CONNECT:(\d+):(\d+)", r"CONNECT:vsock/\1/enclave-\2"),
                           (r"TCP4-LISTEN:(\d+)", r"LISTEN:tcp/\1,unlink-early,unlink-close=0"),
                           (r"TCP4:127.0.0.1:(\d+)", r"CONNECT:tcp/\1")):
         args = [re.sub(pattern, "UNIX-" + path, word) for word in args]
-    args = [re.sub(r",(nodelay|keep\w+=\d+)", "", word) for word in args]
+    args = [re.sub(r",(nodelay|keep\w+=\d+|bind=[\d.]+)", "", word) for word in args]
     assert not any(re.match("VSOCK|TCP", word, re.IGNORECASE) for word in args)
     os.chdir(ROOT)
     os.execv("/usr/bin/socat", ["socat", *args])
@@ -181,6 +194,8 @@ class Service:
         with (ROOT / "sessions").open("a") as sessions:
             print(process.pid, file=sessions)
         pid = process.pid
+        if self.unit.get("Type") == ["oneshot"]:
+            sys.exit(process.wait())
         if self.unit.get("Type") == ["forking"]:
             if process.wait() != 0:
                 save(self.path, {"has_failed": True})
@@ -188,45 +203,79 @@ class Service:
             pid = json.loads((ROOT / f"enclaves/{pid}.json").read_text())["ProcessID"]
         save(self.path, {"pid": pid, "id": os.urandom(16).hex()})
 
-    def restart(self) -> None:
+    def stop(self) -> None:
         assert self.unit is not None
         if self.unit.get("RefuseManualStop") == ["yes"]:
-            fail(f"Failed to restart {self.name}: Operation refused, unit {self.name} may be requested "
+            fail(f"Failed to stop {self.name}: Operation refused, unit {self.name} may be requested "
                  "by dependency only (it is configured to refuse manual start/stop).", 4)
         pid = self.state["pid"]
         os.kill(pid if self.unit.get("KillMode") == ["process"] else -pid, signal.SIGTERM)
         while self.is_active():
             time.sleep(0.01)
-        self.start()
+
+
+def end_processes(root: Path) -> None:
+    """Kills what the host's units have started, including what those start meanwhile."""
+    while True:
+        groups, found = set(map(int, (root / "sessions").read_text().split())), False
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):  # Ids are reused, so check the environment too.
+                if os.getpgid(int(process.name)) in groups and \
+                        bytes(root) in (process / "environ").read_bytes():
+                    os.kill(int(process.name), signal.SIGKILL)
+                    found = True
+        if not found:
+            return
+
+
+def reboot() -> None:
+    end_processes(ROOT)
+    for path in (*ROOT.glob("units/*"), *ROOT.glob("enclaves/*")):
+        path.unlink()
+    CPU_POOL.write_text("\n")
+    PAGES.write_text("0\n")
+    (ROOT / "proc/sys/kernel/random/boot_id").write_text(os.urandom(16).hex())
+    for path in sorted(WANTED.glob("*")):
+        allocate() if path.name == ALLOCATOR else Service(path.name).start()
 
 
 def systemctl(args: list[str]) -> None:
     verb, *names = [word for word in args if not word.startswith("--")]
     if has_fault("systemctl-" + verb):
         fail("Failed to connect to bus: Connection timed out")
+    if verb == "reboot":
+        reboot()
     if verb == "daemon-reload":
-        for path in ROOT.glob("etc/systemd/system/*.service"):
+        for path in ROOT.glob("*/systemd/system/*.service"):
             (ROOT / "loaded" / path.name).write_text(path.read_text())
+    if verb in ("enable", "disable"):
+        WANTED.mkdir(parents=True, exist_ok=True)
+        for name in names:
+            (WANTED / name).touch() if verb == "enable" else (WANTED / name).unlink(missing_ok=True)
+        verb, names = "start" if verb == "enable" else "stop", names if "--now" in args else []
     for service in map(Service, names):
         is_active = service.is_active()
-        if service.name == "nitro-enclaves-allocator.service":
+        if service.name == ALLOCATOR:
             allocate() if verb == "restart" else None
         elif verb == "show":
             state = "active" if is_active else "failed" if "has_failed" in service.state else "inactive"
             print(f"ActiveState={state}\nInvocationID={service.state['id'] if is_active else ''}")
-        elif verb == "start" or (verb == "enable" and "--now" in args):
+        elif verb == "start":
             service.start()
+        elif verb == "stop":
+            service.stop() if is_active else None
         elif verb == "kill" and "--signal=SIGTERM" in args:
             os.kill(service.state["pid"], signal.SIGTERM) if is_active else None
-        elif verb == "try-restart":
-            service.restart() if is_active else None
+        elif verb in ("restart", "try-restart"):
+            service.stop() if is_active else None
+            service.start() if is_active or verb == "restart" else None
         elif verb == "try-reload-or-restart":
             os.kill(service.state["pid"], signal.SIGHUP) if is_active else None
         else:
             fail(f"Unknown command verb {verb}.")
 
 
-def run_enclave(options: dict[str, str]) -> None:
+def run_enclave(options: dict[str, str], has_console: bool) -> None:
     assert set(options) == {"--eif-path", "--enclave-name", "--enclave-cid", "--cpu-count", "--memory"}
     cid, cpus, memory = (int(options[name]) for name in ("--enclave-cid", "--cpu-count", "--memory"))
     others = enclaves()
@@ -235,6 +284,8 @@ def run_enclave(options: dict[str, str]) -> None:
     pool = re.findall(r"\d+", CPU_POOL.read_text())
     if cpus + sum(other["NumberOfCPUs"] for other in others) > len(pool):
         fail("[ E22 ] Insufficient CPUs available in the pool.", 22)
+    if 2 * int(PAGES.read_text()) % 1024 == 0:  # The pool has only pages of 1 GiB.
+        memory += -memory % 1024
     if memory + sum(other["MemoryMiB"] for other in others) > 2 * int(PAGES.read_text()):
         fail("[ E27 ] Insufficient memory available.", 27)
     if cid <= 3 or any(other["EnclaveCID"] == cid for other in others):
@@ -256,14 +307,18 @@ def run_enclave(options: dict[str, str]) -> None:
             "NumberOfCPUs": cpus, "MemoryMiB": memory}
     save(ROOT / f"enclaves/{os.getpid()}.json", info)
     print(json.dumps(info, indent=2))
+    if has_console:
+        daemon.wait()
 
 
 def nitro_cli(args: list[str]) -> None:
     if args == ["--version"]:
         print("Nitro CLI 1.4.2")
     elif args[0] == "run-enclave":
+        has_console = args[-2:] == ["--debug-mode", "--attach-console"]
+        args = args[:-2] if has_console else args
         assert len(args) % 2 == 1
-        run_enclave(dict(zip(args[1::2], args[2::2])))
+        run_enclave(dict(zip(args[1::2], args[2::2])), has_console)
     elif args[:2] == ["describe-eif", "--eif-path"]:
         import hashlib
         import struct
@@ -282,7 +337,8 @@ def nitro_cli(args: list[str]) -> None:
 
 
 def fake_node(args: list[str]) -> None:
-    """Serves the file status.json in its folder on port 8000, and echoes on port 8443."""
+    """Serves the file status.json in its folder on port 8000. Port 8443 echoes lines, and responds to
+    the line "cid" with its CID."""
     import socket
     import socketserver
     import threading
@@ -290,13 +346,20 @@ def fake_node(args: list[str]) -> None:
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self) -> None:
-            is_page = self.connection.getsockname().endswith("8000")
+            with contextlib.suppress(ConnectionError):
+                self.page() if self.connection.getsockname().endswith("8000") else self.echo()
+
+        def echo(self) -> None:
             for line in self.rfile:
-                if not is_page:
-                    self.wfile.write(line)
-                elif line == b"\r\n":
-                    self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n" + (folder / "status.json").read_bytes())
-                    return
+                self.wfile.write(folder.name.encode() + b"\n" if line == b"cid\n" else line)
+
+        def page(self) -> None:
+            request = self.rfile.readline()
+            while self.rfile.readline().strip():
+                pass
+            status = (folder / "status.json").read_bytes()
+            code = 503 if b" /health " in request and b'"healthy"' not in status else 200
+            self.wfile.write(b"HTTP/1.1 %d -\r\n\r\n%s" % (code, status))
 
     if has_fault("node"):
         with socket.socket(socket.AF_UNIX) as log:

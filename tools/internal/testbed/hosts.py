@@ -1,19 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulated Nitro hosts for tools/host, each a folder with the stand-ins of host_sim.py."""
-import contextlib
 import json
 import os
 import shutil
-import signal
+import struct
 import subprocess
+import sys
 import tempfile
+import zlib
 from pathlib import Path
+from typing import Any
 
 import host_sim
 
 TOOLS = Path(__file__).resolve().parents[2] / "host"
+sys.path.append(str(TOOLS.parent / "release"))
+import eif  # noqa: E402
+
 FOLDERS = ("bin", "dev", "enclaves", "fault", "journal", "loaded", "run/nitro_enclaves", "tcp", "tmp",
            "units", "vsock")
+SERVING: dict[str, Any] = {
+    "status": "healthy", "cluster": {"registry_address": "0x11", "no_quorum": ""},
+    "node": {"master_secret_initialized": True, "master_secret_hash": "0x22",
+             "former_master_secret_hashes": []}}
 
 
 class Hosts:
@@ -45,16 +54,34 @@ class Hosts:
             (root / "bin" / program).symlink_to(shutil.which(program, path=os.defpath) or program)
         return root
 
+    def host(self, name: str, vcpus: int = 8) -> Path:
+        """Adds a host whose enclaves pose as serving nodes."""
+        root = self.add(name, [f"{self.folder}/{name}/bin/fake-node", "{folder}"], vcpus)
+        (root / "status.json").write_text(json.dumps(SERVING))
+        return root
+
+    def image(self, name: str) -> Path:
+        """Writes an image that is well formed, but cannot boot."""
+        sections = (1, b"the kernel"), (2, b"quiet"), (3, b"init"), (3, name.encode())
+        body, offsets = b"", []
+        for kind, data in sections:
+            offsets.append(eif.HEADER.size + len(body))
+            body += eif.SECTION_HEADER.pack(kind, 0, len(data)) + data
+        head = eif.HEADER.pack(b".eif", 4, 0, 4, *offsets, *[0] * 28,
+                               *(len(data) for _, data in sections), *[0] * 28, 0)[:-4]
+        path = self.folder / f"{name}.eif"
+        path.write_bytes(head + struct.pack(">I", zlib.crc32(head + body)) + body)
+        pcrs = eif.pcrs(eif.parse(path.read_bytes()))
+        Path(f"{path}.json").write_text(json.dumps({
+            "pcrs": [pcr.hex() for pcr in pcrs], "measurement": eif.measurement(pcrs),
+            "blobs": {"init": "ab"}}))
+        return path
+
     def run(self, tool: str, *args: str | Path, timeout_s: float) -> subprocess.CompletedProcess[str]:
         return subprocess.run([TOOLS / tool, *args], env=self.env, stdin=subprocess.DEVNULL, text=True,
                               capture_output=True, timeout=timeout_s)
 
     def close(self) -> None:
-        groups = {int(pid) for path in self.folder.glob("*/sessions")
-                  for pid in path.read_text().split()}
-        for process in Path("/proc").glob("[0-9]*"):
-            with contextlib.suppress(OSError):  # Ids are reused, so check the environment too.
-                if os.getpgid(int(process.name)) in groups and \
-                        bytes(self.folder) in (process / "environ").read_bytes():
-                    os.kill(int(process.name), signal.SIGKILL)
+        for path in self.folder.glob("*/sessions"):
+            host_sim.end_processes(path.parent)
         shutil.rmtree(self.folder)
