@@ -531,6 +531,7 @@ enum dispatch_outcome dispatch_record_change(struct dispatch_worker *worker,
         .existed = at->latest.is_found,
         .is_written = is_written,
         .plain = is_written ? at->write.ciphertext : at->latest.plain,
+        .previous = at->latest.plain,
     };
     return DISPATCH_ANSWERED;
 }

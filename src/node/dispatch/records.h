@@ -73,9 +73,10 @@ struct dispatch_record_change {
     struct span detail; /* Static; for the audit event. */
 };
 struct dispatch_record_changed {
-    bool existed;      /* The record held a value before. */
-    bool is_written;   /* False after KEEP. */
-    struct span plain; /* The record's value now; empty if it has none. */
+    bool existed;         /* The record held a value before. */
+    bool is_written;      /* False after KEEP. */
+    struct span plain;    /* The record's value now; empty if it has none. */
+    struct span previous; /* Its value before. */
 };
 /* Reads, decides and writes as one linearizable step. A call may change several records, one after the other.
  * On success a majority has the write, and so has every other responding member unless it took more than a

@@ -126,7 +126,8 @@ enum dispatch_outcome secrets_change(struct dispatch_worker *worker, struct disp
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(dispatch_record_change(worker, call, &write, &changed));
-    *existed = changed.is_written && changed.existed;
+    *existed = changed.is_written && changed.existed &&
+               decode(changed.previous, &stored, &call->why) && !stored.is_deleted;
     if (change->is_delete) {
         return DISPATCH_ANSWERED;
     }
