@@ -17,6 +17,7 @@
 #include "crypto/sha256.h"
 #include "dispatch/signed.h"
 #include "formats/backup.h"
+#include "formats/wrapped_key.h"
 #include "fuzz.h"
 #include "methods/script.h"
 #include "methods/world.h"
@@ -155,6 +156,19 @@ static void encrypt_to_address(void) {
     }
 }
 
+/* Sets $wrapped, a secp256k1 key for $recipient and the name .import/k of app 7. */
+static void wrap_for_recipient(void) {
+    static const uint8_t secret[WRAPPED_KEY_SECRET_BYTES] = { 1 };
+    const struct named_key_id id = { 7, SPAN_LIT(".import/k"), NAMED_KEY_SECP256K1, 0, 1 };
+    struct age_recipient recipient = { 0 };
+    struct wrapped_key wrapped = { 0 };
+    if (span_copy(script_get(SPAN_LIT("recipient")), recipient.key, sizeof(recipient.key)).err ==
+            E_OK &&
+        wrapped_key_seal(&recipient, &id, secret, &wrapped).err == E_OK) {
+        script_set("wrapped", (struct span){ wrapped.bytes, wrapped.len });
+    }
+}
+
 /* Sets $head and $body to a backup's last chunk with records, and $end to the final head. */
 static RC split_chunks(struct span chunks) {
     struct reader r = { chunks.ptr, chunks.len };
@@ -204,6 +218,8 @@ static void answer_cb(struct rpc_session *s, struct rpc_call *call, const Protob
         answer_challenge();
     } else if (script_find_field(message->descriptor, SPAN_LIT("address")) != NULL) {
         encrypt_to_address();
+    } else if (strcmp(message->descriptor->short_name, "GetImportRecipientResponse") == 0) {
+        wrap_for_recipient();
     } else if (script_find_field(message->descriptor, SPAN_LIT("chunks")) != NULL) {
         ASSERT(split_chunks(script_get(SPAN_LIT("chunks"))).err == E_OK);
     }

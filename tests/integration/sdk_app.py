@@ -5,6 +5,7 @@ These orders have their arguments in "request". All but the first use the connec
 
     Connect (socket)             {"ok"}
     Wallet (name, id, version)   {"name", "address"}; the wallet becomes the signer of sdk_keys.py
+    Export (name, id, recipient) the wallet's age file, in {"hex"}
     CurrentSigner (name)         {"version"} of a signer that names none
     ForUser (name, id)           uses every call that takes a user: {"ciphertexts", "plaintexts",
                                  "publicKeys", "macs"}. The first ciphertext has the associated data
@@ -20,7 +21,9 @@ from typing import Any
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from devnet_chain import PROGRAMS
 from harness import FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, ROOT, UNIMPLEMENTED
+from scenario import run, run_bytes
 from sdk_drivers import Driver
 from sdk_keys import APP_ID, TYPES, Caller, address_of, base58, decoded, private_key
 from sdk_schnorr import expected_mac
@@ -31,6 +34,8 @@ VECTORS = json.loads((ROOT / "tests/vectors/user-ids.json").read_text())
 # Version 2 of "users" has been activated, and version 3 not yet.
 FILE = f"""format=1
 derive_kdf=nova-v2
+key='.export/posts ed25519 per-user versions=1 current=1'
+key='.export/users secp256k1 per-user versions=1-3 current=2'
 key='cards xaes-256-gcm versions=1 current=1'
 key='hooks hmac-sha256 versions=1 current=1'
 key='{"k" * 128} secp256k1 per-user versions=1 current=1'
@@ -89,6 +94,25 @@ def check_versions_and_types(call: Caller) -> None:
         assert call("Wallet", {"name": name, "id": 42}) == {"name": name + "#42", "address": address}
         assert len(decoded(call("SignerSign", {"data": b"message"})["signature"])) == 64
     assert call("Wallet", {"name": "sdk/notes", "id": 42})["code"] == FAILED_PRECONDITION
+
+
+def check_export(call: Caller, folder: Path) -> tuple[str, str]:
+    """Returns a Solana wallet's key file and address."""
+    def export(name: str, to: str) -> Any:
+        made = call("Export", {"name": name, "id": "josé", "recipient": to})
+        return made.get("code") or run_bytes("age", "-d", "-i", identity,
+                                             stdin=bytes.fromhex(made["hex"])).stdout.decode()
+
+    identity = folder / "user.key"
+    run("age-keygen", "-o", identity)
+    recipient = run("age-keygen", "-y", identity).stdout
+    shown = run(PROGRAMS / "cast", "wallet", "address", export(".export/users", recipient).strip())
+    assert shown.stdout.strip().lower() == address_of(wallet_key(".export/users#jos%C3%A9"))
+    assert export("users", recipient) == FAILED_PRECONDITION
+    for wrong in "", recipient[:-2], recipient * 2, recipient.strip() + "\0x", identity.read_text():
+        assert export(".export/users", wrong) == INVALID_ARGUMENT
+    address = call("Wallet", {"name": ".export/posts", "id": "josé"})["address"]
+    return export(".export/posts", recipient), address
 
 
 def check_encryption_for_a_user(call: Caller) -> None:

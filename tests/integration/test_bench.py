@@ -60,6 +60,7 @@ def test_bench_reports_named_keys(tmp_path):
         assert row["ratio"] == pytest.approx(row["server_cpu_us"] / row["base_cpu_us"])
         child = row["child"]
         assert child["ratio"] == pytest.approx(child["server_cpu_us"] / row["server_cpu_us"])
+    assert sum("imported" in row for row in figures["named"].values()) == 5
     assert figures["signers"]["newcomers"] > 0
 
 

@@ -60,12 +60,13 @@ RULES = {
            "DeleteIf GetLatest GetUsage", Rule(INSTANCE)),
     **each("KeyService", "CreateKey DescribeKey ListKeys RotateKey DisableKey Encrypt Decrypt Rewrap "
            "GenerateDataKey BatchEncrypt BatchDecrypt BatchRewrap Sign GetPublicKey GetSecret "
-           "ListSecrets SignSchnorr GetSchnorrKey ComputeMac VerifyMac", Rule(INSTANCE)),
+           "ListSecrets SignSchnorr GetSchnorrKey ComputeMac VerifyMac ExportKey", Rule(INSTANCE)),
     "KeyService/ProveSigner": Rule(INSTANCE_IF_CLAIMED),
     "NodeService/Attest": Rule(INSTANCE_IF_CLAIMED),
     "AuditService/ReadAudit": Rule(INSTANCE),
     **each("PeerService", "Pull GetDigest FetchMasterSecret Vote", Rule(MEMBER)),
     **each("NodeService", "GetStatus ListNodes GetAttestation", Rule(ANYBODY)),
+    "PublicKeyService/GetImportRecipient": Rule(ANYBODY, fields={"app_id": OWNED_APP}),
     "PublicKeyService/GetPublishedKey": Rule(ANYBODY, fields={"app_id": OWNED_APP, "name": "k"}),
 
     "OwnerService/GetOwner": Rule(ANYBODY, fields={"app_id": OWNED_APP}),

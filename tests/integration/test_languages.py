@@ -423,6 +423,15 @@ def test_btcd_accepts_a_wallets_taproot_spends(callers: Any, app_socket: Path, n
     sdk_schnorr.check_taproot_spends(callers[name], callers["go"])
 
 
+@pytest.mark.parametrize("name", SDKS)
+def test_other_tools_read_an_exported_wallet(callers: Any, app_socket: Path, tmp_path: Path,
+                                             shop: Workshop, name: str) -> None:
+    callers[name]("Connect", {"socket": str(app_socket)})
+    key_file, address = sdk_app.check_export(callers[name], tmp_path)
+    source = f"from solders.keypair import Keypair; print(Keypair.from_json({key_file!r}).pubkey())"
+    assert shop.run_example("python", source).strip() == address
+
+
 def test_known_wallets_follow_the_file_and_disables(callers: Any, make_node: Any, path: Path) -> None:
     def wallets(name: str, **more: Any) -> list[Any]:
         found = [callers[name]("Wallet", {"name": "users", "id": n, **more}) for n in (1, 2) * 3]

@@ -459,7 +459,7 @@ def test_a_program_linked_with_the_stubs_of_0_2_confirms_no_rotation(sdk, pkg_co
     assert run(program, LD_LIBRARY_PATH=libdir).stdout == "0a016b" "1007" "1800"
 
 
-# The same for a request of release 0.3.0 that encrypts, followed by bytes that would read as a version.
+# The same for a request of release 0.3.0 or 0.5.0, followed by bytes that would read as a new field.
 STUBS_OF_0_3 = r"""
 #include <novakms/v1/keys.pb-c.h>
 #include <stdio.h>
@@ -487,9 +487,15 @@ TWO_STRINGS = ("ProtobufCBinaryData a, b", 'old.a = (ProtobufCBinaryData){ 1, (u
     ("encrypt", *TWO_STRINGS), ("rewrap", *TWO_STRINGS),
     ("generate_data_key", "uint32_t length; ProtobufCBinaryData b",
      'old.length = 7; old.b = (ProtobufCBinaryData){ 1, (uint8_t *)"b" }', "1007" "1a0162"),
+    ("list_keys", "uint32_t limit, padding", "old.limit = 7; old.padding = 1", "1007"),
+    ("get_public_key", "uint32_t version, padding", "old.version = 7", "1007"),
+    ("sign", "uint32_t v; ProtobufCBinaryData a; int flag, padding", "old.flag = 1", "2001"),
+    ("sign_schnorr", "uint32_t v; ProtobufCBinaryData a; int flag; ProtobufCBinaryData b",
+     'old.b = (ProtobufCBinaryData){ 1, (uint8_t *)"b" }', "2a0162"),
+    ("get_schnorr_key", "uint32_t v, flag; ProtobufCBinaryData a; int n, padding", "old.n = 3", "2803"),
     ("batch_cipher", "size_t count; void *entries", "Novakms__V1__BatchCipherEntry e = "
      "NOVAKMS__V1__BATCH_CIPHER_ENTRY__INIT, *all = &e; old.count = 1; old.entries = &all", "1200")])
-def test_a_program_linked_with_the_stubs_of_0_3_names_no_version(sdk, pkg_config, tmp_path, name, fields,
+def test_a_program_linked_with_released_stubs_sends_no_new_field(sdk, pkg_config, tmp_path, name, fields,
                                                                  values, encoded):
     source = STUBS_OF_0_3.replace("REQUEST", name).replace("FIELDS", fields).replace("VALUES", values)
     program = compile_with(tmp_path, source, shared(pkg_config) + ["-lprotobuf-c"])

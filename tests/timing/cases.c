@@ -14,6 +14,7 @@
 #include "crypto/named_key.h"
 #include "crypto/shamir.h"
 #include "crypto/x25519.h"
+#include "formats/private_key.h"
 #include "timing.h"
 
 /* Long enough for the ciphers' widest loops, and ends in a partial block. */
@@ -283,6 +284,16 @@ static void bech32(void) {
     timing_reveal(result, BECH32_BYTES);
 }
 
+static void export_texts(void) {
+    for (int type = NAMED_KEY_SECP256K1; type <= NAMED_KEY_P256; type++) {
+        struct writer w = { result, 0, sizeof(result) };
+        key = (struct named_key){ .type = (enum named_key_type)type };
+        timing_secret(key.secret.bytes, sizeof(key.secret.bytes));
+        timing_ok(private_key_write(&key, &w));
+        timing_reveal(result, w.len);
+    }
+}
+
 #define CASE(name) \
     { #name, name }
 const struct timing_case timing_cases[] = {
@@ -307,5 +318,6 @@ const struct timing_case timing_cases[] = {
     CASE(hex),
     CASE(base64),
     CASE(bech32),
+    CASE(export_texts),
     { NULL, NULL },
 };

@@ -43,9 +43,9 @@ RC private_key_write_pem(const struct named_key *key, struct writer *w) {
     TRY(write_span(w, SPAN_LIT("-----BEGIN PRIVATE KEY-----\n")));
     for (size_t at = 0; at < der.len; at += PEM_LINE_BYTES) {
         const size_t left = der.len - at;
-        base64_encode((struct span){ der.ptr + at, left < PEM_LINE_BYTES ? left : PEM_LINE_BYTES },
-                      s.text);
-        TRY(write_span(w, span_str(s.text)));
+        const size_t len = left < PEM_LINE_BYTES ? left : PEM_LINE_BYTES;
+        base64_encode((struct span){ der.ptr + at, len }, s.text);
+        TRY(write_span(w, (struct span){ (const uint8_t *)s.text, BASE64_TEXT_BYTES(len) - 1 }));
         TRY(write_u8(w, '\n'));
     }
     return write_span(w, SPAN_LIT("-----END PRIVATE KEY-----"));
@@ -74,5 +74,5 @@ RC private_key_write(const struct named_key *key, struct writer *w) {
     }
     hex_encode((struct span){ key->secret.bytes, KDF_NAMED_KEY_BYTES }, s.text);
     TRY(write_span(w, SPAN_LIT("0x")));
-    return write_span(w, span_str(s.text));
+    return write_span(w, (struct span){ (const uint8_t *)s.text, sizeof(s.text) - 1 });
 }

@@ -14,6 +14,7 @@ import (
 	"io"
 	"math/big"
 	"reflect"
+	"regexp"
 
 	"google.golang.org/grpc/codes"
 
@@ -109,6 +110,25 @@ func (s *Signer) Sign(ctx context.Context, data []byte) ([]byte, error) {
 // SignDigest signs a digest of 32 bytes with a Secp256k1 key, or a SHA-256 digest with a P256 key.
 func (s *Signer) SignDigest(ctx context.Context, digest []byte) ([]byte, error) {
 	return s.sign(ctx, digest, true)
+}
+
+var ageRecipient = regexp.MustCompile(`^\s*(age|AGE)1\w+\s*$`)
+
+// Export returns the private key as a binary age file. Only a key under ".export/" allows that. The recipient
+// ("age1...") gets the wallet for good, so check first that it is the user's.
+func (s *Signer) Export(ctx context.Context, recipient string) ([]byte, error) {
+	// The agent would cut it at a NUL. The message omits it, because it may be the user's secret key.
+	if !ageRecipient.MatchString(recipient) {
+		return nil, errorf(codes.InvalidArgument, "recipient: must be one age recipient, age1...")
+	}
+	r, err := s.client.keys.ExportKey(ctx, &pb.ExportKeyRequest{Name: s.name, Version: s.key.Version, Recipient: recipient})
+	switch {
+	case err != nil:
+		return nil, err
+	case !bytes.Equal(r.PublicKey, s.key.Raw) || r.Version != s.key.Version:
+		return nil, keyChangedError(s.key)
+	}
+	return r.AgeFile, nil
 }
 
 // CryptoSigner adapts a P256 or Ed25519 signer for crypto/x509, crypto/tls and JWT libraries. The interface

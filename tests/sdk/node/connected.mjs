@@ -35,6 +35,10 @@ export function connectedOrders(useSigner) {
       useSigner(wallet);
       return { name: wallet.publicKey.name, address: wallet.address };
     },
+    async Export({ name, id, recipient }) {
+      const wallet = await kms.wallet(name, id);
+      return { hex: (await wallet.export(recipient)).toString("hex") };
+    },
     CurrentSigner: async ({ name }) => ({ version: (await kms.signer(name)).publicKey.version }),
     async ForUser({ name, id }) {
       const o = { user: typeof id === "number" ? BigInt(id) : id };

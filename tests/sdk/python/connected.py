@@ -36,6 +36,9 @@ class App:
             case "Wallet":
                 wallet = self.keys.signer = call("wallet", a["name"], a["id"], version=a.get("version"))
                 return {"name": wallet.public_key.name, "address": wallet.address}
+            case "Export":
+                file = self.keys.wait_for(call("wallet", a["name"], a["id"]).export(a["recipient"]))
+                return {"hex": file.hex()}
             case "CurrentSigner":
                 return {"version": call("signer", a["name"]).public_key.version}
             case "ForUser":

@@ -8,7 +8,7 @@ nova_program(novakms-bench OLD_FOLDER tools/bench
   SOURCES main.c sections.c section_bulk.c section_calls.c section_memory.c section_named.c
   section_remote.c section_soak.c section_strangers.c
   contest.c etcd.c histogram.c load.c process.c talk.c workload.c)
-target_link_libraries(novakms-bench PRIVATE bench_tls wire gen_protobuf_c Nghttp2::Nghttp2)
+target_link_libraries(novakms-bench PRIVATE bench_tls formats wire gen_protobuf_c Nghttp2::Nghttp2)
 nova_accelerate(novakms-bench)
 add_dependencies(novakms-bench novakms-bare)
 

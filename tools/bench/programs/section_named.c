@@ -1,16 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The server CPU of calls with named keys, at 50 connections. Encrypt and a MAC are compared with Get. A signature is
  * compared with Derive plus the signing function alone, which this process runs. A call with a new child key
- * is compared with the same call with its cached parent. All take turns in each round. */
+ * is compared with the same call with its cached parent, and an imported key with a child. All take turns in each round. */
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "crypto/mbed.h"
 #include "crypto/named_key.h"
+#include "formats/wrapped_key.h"
 #include "sections.h"
 
 #define KEY_COUNT 1000
+#define SAMPLE_APP_ID 1001
+
+static const uint8_t master[KDF_MASTER_BYTES] = { 1 };
+static const char *const environment[] = {
+    "MASTER_SECRET_HEX=0100000000000000000000000000000000000000000000000000000000000000", NULL
+};
 
 static const struct subject {
     const char *name;
@@ -30,18 +37,41 @@ static const struct subject {
 struct row {
     double call_us[BENCH_ROUNDS_MAX];
     double child_us[BENCH_ROUNDS_MAX];
+    double imported_us[BENCH_ROUNDS_MAX];
     double bare_us[BENCH_ROUNDS_MAX];
     double base_us[BENCH_ROUNDS_MAX]; /* What the call is compared with. */
 };
 
-RC bench_create_key(struct load_cfg cfg, enum named_key_type type) {
+static RC create_key(struct load_cfg cfg, struct workload work) {
     static struct load_result result;
-    struct workload work = { .kind = WORKLOAD_CREATE_KEY, .key_type = type };
+    work.kind = WORKLOAD_CREATE_KEY;
     cfg.connection_count = 1;
     cfg.warmup_ms = 0;
     cfg.request_count = 1;
     result.requests = 0;
     return load_run(&cfg, &work, &result);
+}
+
+RC bench_create_key(struct load_cfg cfg, enum named_key_type type) {
+    return create_key(cfg, (struct workload){ .key_type = type });
+}
+
+/* Makes `work` use an imported key, which *wrapped then holds. */
+static RC import_key(const struct load_cfg *load, struct wrapped_key *wrapped,
+                     struct workload *work) {
+    AUTO(kdf_app_close) struct kdf_app app = { 0 };
+    AUTO(named_key_close) struct named_key identity = { 0 };
+    struct age_recipient recipient = { 0 };
+    char name[32];
+    (void)snprintf(name, sizeof(name), NAMED_KEY_IMPORT_PREFIX "%.16s",
+                   named_key_type_name(work->key_type));
+    const struct named_key_id id = { SAMPLE_APP_ID, span_str(name), work->key_type, 0, 1 };
+    TRY(kdf_app_init(&app, master, id.app_id));
+    TRY(named_key_derive_importer(&app, 0, &identity));
+    memcpy(recipient.key, identity.public_key, sizeof(recipient.key));
+    TRY(wrapped_key_seal(&recipient, &id, master, wrapped));
+    work->wrapped = (struct span){ wrapped->bytes, wrapped->len };
+    return create_key(*load, *work);
 }
 
 static RC measure_call(const struct load_cfg *load, struct workload work, double *out_us) {
@@ -65,7 +95,6 @@ static RC sign_bare(const struct subject *subject, const struct named_key *key, 
 }
 
 static RC measure_bare(const struct bench *bench, const struct subject *subject, double *out_us) {
-    static const uint8_t master[KDF_MASTER_BYTES] = { 1 };
     AUTO(kdf_app_close) struct kdf_app app = { 0 };
     AUTO(named_key_close) struct named_key key = { 0 };
     uint8_t signature[NAMED_KEY_SIGNATURE_BYTES_MAX] = { 0 };
@@ -95,15 +124,28 @@ static RC measure(const struct bench *bench, const struct load_cfg *load,
     const struct workload call = { .kind = subject->kind, .key_type = type };
     const struct workload child = { .kind = call.kind, .key_type = type, .uses_children = true };
     const struct workload base = { .kind = signs ? WORKLOAD_DERIVE : WORKLOAD_GET };
+    struct workload imported = call;
+    struct wrapped_key wrapped = { 0 };
     TRY(bench_create_key(*load, type));
+    TRY(signs ? import_key(load, &wrapped, &imported) : OK);
     for (uint64_t round = 0; round < bench->cfg->rounds; round++) {
         TRY(measure_call(load, base, &row->base_us[round]));
         TRY(measure_call(load, call, &row->call_us[round]));
         TRY(measure_call(load, child, &row->child_us[round]));
+        TRY(signs ? measure_call(load, imported, &row->imported_us[round]) : OK);
         TRY(signs ? measure_bare(bench, subject, &row->bare_us[round]) : OK);
         row->base_us[round] += row->bare_us[round];
     }
     return OK;
+}
+
+static void report_variant(json_t *out, const char *name, const double *call_us,
+                           const double *base_us, uint64_t rounds) {
+    const double median_us = bench_median(call_us, rounds);
+    json_t *variant = json_pack("{s:f}", "server_cpu_us", median_us);
+    (void)printf("\n    %-12s %8.2f %8s %8.2f", name, median_us, "", bench_median(base_us, rounds));
+    bench_report_ratios(variant, call_us, base_us, rounds);
+    (void)json_object_set_new(out, name, variant);
 }
 
 static json_t *report(const struct row *row, const char *name, uint64_t rounds) {
@@ -114,11 +156,10 @@ static json_t *report(const struct row *row, const char *name, uint64_t rounds) 
                             "base_cpu_us", base_us);
     (void)printf("  %-14s %8.2f %8.2f %8.2f", name, call_us, bare_us, base_us);
     bench_report_ratios(out, row->call_us, row->base_us, rounds);
-    const double child_us = bench_median(row->child_us, rounds);
-    json_t *child = json_pack("{s:f}", "server_cpu_us", child_us);
-    (void)printf("\n    %-12s %8.2f %8s %8.2f", "child", child_us, "", call_us);
-    bench_report_ratios(child, row->child_us, row->call_us, rounds);
-    (void)json_object_set_new(out, "child", child);
+    report_variant(out, "child", row->child_us, row->call_us, rounds);
+    if (row->imported_us[0] > 0) {
+        report_variant(out, "imported", row->imported_us, row->child_us, rounds);
+    }
     (void)fputc('\n', stdout);
     return out;
 }
@@ -140,5 +181,6 @@ static RC run_named(struct bench *bench, const struct bench_node *node, json_t *
 }
 
 RC section_named(struct bench *bench, json_t *out) {
-    return bench_with_node(bench, NULL, out, run_named);
+    return bench_with_node(bench, &(struct bench_node_cfg){ .environment = environment }, out,
+                           run_named);
 }

@@ -118,6 +118,12 @@ static RC pack(enum method_idx idx, const void *message, struct workload_call *o
 static RC request_named(const struct workload *w, struct parts *parts, struct workload_call *out) {
     const ProtobufCServiceDescriptor *service = &novakms__v1__key_service__descriptor;
     char *name = (char *)(uintptr_t)named_key_type_name(w->key_type);
+    const ProtobufCBinaryData wrapped = { w->wrapped.len, (uint8_t *)(uintptr_t)w->wrapped.ptr };
+    char imported[32];
+    if (wrapped.len > 0) {
+        (void)snprintf(imported, sizeof(imported), NAMED_KEY_IMPORT_PREFIX "%.16s", name);
+        name = imported;
+    }
     if (w->kind == WORKLOAD_CREATE_KEY) {
         Novakms__V1__CreateKeyRequest create;
         novakms__v1__create_key_request__init(&create);
@@ -149,6 +155,7 @@ static RC request_named(const struct workload *w, struct parts *parts, struct wo
         Novakms__V1__SignSchnorrRequest schnorr;
         novakms__v1__sign_schnorr_request__init(&schnorr);
         schnorr.name = name;
+        schnorr.wrapped_key = wrapped;
         schnorr.version = 1;
         schnorr.digest = (ProtobufCBinaryData){ 32, parts->value };
         schnorr.is_taproot = w->kind == WORKLOAD_TAPROOT;
@@ -157,6 +164,7 @@ static RC request_named(const struct workload *w, struct parts *parts, struct wo
     Novakms__V1__SignRequest sign;
     novakms__v1__sign_request__init(&sign);
     sign.name = name;
+    sign.wrapped_key = wrapped;
     sign.version = 1;
     sign.input = (ProtobufCBinaryData){ 32, parts->value };
     return pack_for(service, SIGN, &sign, out);

@@ -36,11 +36,12 @@ struct workload {
     enum workload_kind kind;
     enum workload_wire wire;
     enum named_key_type key_type;
-    bool uses_children; /* Each request uses another child of that key. */
-    size_t value_bytes; /* ECHO: the message; otherwise the stored value. */
-    uint64_t key_count; /* Keys are chosen among this many. */
-    bool in_order;      /* Keys 0, 1, 2, ... instead of random ones: fills a store. */
-    uint64_t sequence;  /* Requests made so far. */
+    bool uses_children;  /* Each request uses another child of that key. */
+    struct span wrapped; /* If not empty, the key is .import/TYPE. */
+    size_t value_bytes;  /* ECHO: the message; otherwise the stored value. */
+    uint64_t key_count;  /* Keys are chosen among this many. */
+    bool in_order;       /* Keys 0, 1, 2, ... instead of random ones: fills a store. */
+    uint64_t sequence;   /* Requests made so far. */
 };
 
 /* "Derive" */

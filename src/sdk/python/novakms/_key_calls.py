@@ -11,7 +11,8 @@ from typing import Any, TypeVar, cast
 from ._calls import Call, Data, as_bytes, batch, item_failure, unsigned
 from ._errors import Code, Error, InvalidArgument, error_of
 from ._keys import (BitcoinNetwork, CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey,
-                    SchnorrKey, SchnorrSignature, Secret, SecretInfo, Signature, solana_address)
+                    SchnorrKey, SchnorrSignature, Secret, SecretInfo, Signature, key_changed,
+                    solana_address)
 from ._users import OMITTED, UserId, user_key
 from .v1 import keys_pb2 as pb
 
@@ -51,7 +52,7 @@ def checked_name(name: str) -> str:
     if mark and (len(name) > 255 or not re.fullmatch(r'[!"$-9;-~]+', context)):
         raise InvalidArgument("name: a child key is NAME#CONTEXT, with at most 255 bytes; the context "
                               "has printable ASCII characters except space, : and #")
-    if not re.fullmatch(r"\w[\w./-]{0,127}", parent, re.ASCII):
+    if len(parent) > 128 or not re.fullmatch(r"(\.(ex|im)port/)?\w[\w./-]*", parent, re.ASCII):
         raise InvalidArgument("name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / "
                               "and start with a letter, a digit or _")
     return name
@@ -250,6 +251,21 @@ def get_public_key(name: str, *, version: int | None = None, user: UserId = OMIT
     """Returns the public key of `version`, or of the current version, with the cluster's statement."""
     request = pb.GetPublicKeyRequest(name=_name(name, user), version=_optional("version", version))
     return _KeyCall("GetPublicKey", request, _public_key, timeout)
+
+
+def export(name: str, key: PublicKey, recipient: str, timeout: float | None) -> Call[bytes]:
+    """The call of Signer.export."""
+    # The agent would cut it at a NUL. The message omits it, because it may be the user's secret key.
+    if not isinstance(recipient, str) or not re.fullmatch(r"\s*age1\w+\s*", recipient, re.A | re.I):
+        raise InvalidArgument("recipient: must be one age recipient, age1...")
+
+    def result(r: pb.ExportKeyResponse) -> bytes:
+        if (r.public_key, r.version) != (key.raw, key.version):
+            raise key_changed(key)
+        return r.age_file
+
+    request = pb.ExportKeyRequest(name=name, version=key.version, recipient=recipient)
+    return _KeyCall("ExportKey", request, result, timeout)
 
 
 def _bytes32(what: str, value: bytes) -> bytes:

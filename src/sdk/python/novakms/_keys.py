@@ -84,7 +84,9 @@ class SchnorrKey:
 
 @dataclass(frozen=True)
 class PublicKey:
-    """The public key of one version of a named key, and the cluster's signature over these facts."""
+    """The public key of one version of a named key, and the cluster's signature over these facts.
+
+    An imported key's signature is empty."""
     chain_id: int
     kms_registry: str
     generation: int

@@ -79,6 +79,12 @@ class Signer(_Base):
         """As Client.sign. Raises KeyChanged if the node signed with another key than the pinned key."""
         return self._checked(self._run(self._call(data, is_digest, timeout)))
 
+    def export(self, recipient: str, *, timeout: float | None = None) -> bytes:
+        """Returns the private key as a binary age file. Only a key under ".export/" allows that.
+
+        `recipient` ("age1...") gets the wallet for good, so check first that it is the user's."""
+        return bytes(self._run(_key_calls.export(self._name, self._key, recipient, timeout)))
+
     def taproot(self, network: BitcoinNetwork, *, script_root: bytes | None = None,
                 timeout: float | None = None) -> TaprootSigner:
         """Returns the Taproot address of the pinned version, with the signer that spends from it.
@@ -103,6 +109,10 @@ class AsyncSigner(_Base):
     async def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:
         """As Signer.sign."""
         return self._checked(await self._run(self._call(data, is_digest, timeout)))
+
+    async def export(self, recipient: str, *, timeout: float | None = None) -> bytes:
+        """As Signer.export."""
+        return bytes(await self._run(_key_calls.export(self._name, self._key, recipient, timeout)))
 
     async def taproot(self, network: BitcoinNetwork, *, script_root: bytes | None = None,
                       timeout: float | None = None) -> AsyncTaprootSigner:

@@ -83,7 +83,10 @@ export function uint64(name: string, value: unknown): bigint {
 export function checkedName(name: unknown): string {
   // The agent would cut a name at a NUL, and so use another key. The message omits the name, which
   // may be a plaintext in the wrong position.
-  if (typeof name === "string" && /^\w[\w./-]{0,127}(#|$)/.test(name)) {
+  if (
+    typeof name === "string" &&
+    /^(\w[\w./-]{0,127}|\.(ex|im)port\/\w[\w./-]{0,119})(#|$)/.test(name)
+  ) {
     if (name.length <= 255 && /^[^#]+(#[!"$-9;-~]+)?$/.test(name)) return name;
     refuse(
       "name: a child key is NAME#CONTEXT, with at most 255 bytes; the context has printable ASCII characters except space, : and #",

@@ -53,6 +53,6 @@ export type {
   TaprootOptions,
   TaprootSigner,
 } from "./schnorr";
-export type { SignOptions, Signer, SignerSignOptions, Wallet } from "./signer";
+export type { ExportMethod, SignOptions, Signer, SignerSignOptions, Wallet } from "./signer";
 export type { UpdateOptions, Updater } from "./update";
 export type { UserId } from "./users";

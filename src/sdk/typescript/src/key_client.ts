@@ -13,7 +13,7 @@ import {
   uint32,
   uint64,
 } from "./convert";
-import { KmsError } from "./errors";
+import { KmsError, keyChanged } from "./errors";
 import { type Jwks, type JwksOptions, jwks } from "./jwks";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse, refusePromise, warnOnce } from "./options";
@@ -26,6 +26,7 @@ import {
   schnorrMethods,
 } from "./schnorr";
 import {
+  type ExportMethod,
   type PinnedKey,
   type SignOptions,
   type Signer,
@@ -191,17 +192,39 @@ async function macOf(
   return made.mac;
 }
 
-function signerOf(kms: KeyClient, name: string, pinned: PinnedKey): Signer & SchnorrMethods {
+function exportMethod(channel: Channel, name: string, { key, raw }: PinnedKey): ExportMethod {
+  return {
+    async export(recipient, options = {}) {
+      checkOptions(options);
+      refusePromise("recipient", recipient);
+      // The agent would cut it at a NUL. The message omits it, because it may be the user's secret key.
+      if (typeof recipient !== "string" || !/^\s*age1\w+\s*$/i.test(recipient))
+        refuse("recipient: must be one age recipient, age1...");
+      const { version } = key;
+      const made = await channel.call(METHOD.exportKey, { name, version, recipient }, options);
+      if (!raw.equals(made.publicKey) || made.version !== version) throw keyChanged(key);
+      return own(made.ageFile);
+    },
+  };
+}
+
+function signerOf(
+  kms: KeyClient,
+  channel: Channel,
+  name: string,
+  pinned: PinnedKey,
+): Signer & SchnorrMethods & ExportMethod {
   return Object.assign(
     pin(pinned, (data, call) => kms.sign(name, data, call)),
     schnorrMethods(pinned, {
       getKey: (call) => kms.getSchnorrKey(name, call),
       sign: (digest, call) => kms.signSchnorr(name, digest, call),
     }),
+    exportMethod(channel, name, pinned),
   );
 }
 
-function walletOf(signer: Signer & SchnorrMethods): Wallet {
+function walletOf(signer: Signer & SchnorrMethods & ExportMethod): Wallet {
   return Object.assign(signer, { address: signer.publicKey.address });
 }
 
@@ -467,7 +490,7 @@ export class KeyClient {
     const child = userKey(name, user);
     const cache = !signal?.aborted && timeoutMs > 0 ? this.channel.wallets : undefined;
     const known = cache?.find(child, uint32("version", version), expectedKey(options));
-    if (known) return walletOf(signerOf(this, child, known));
+    if (known) return walletOf(signerOf(this, this.channel, child, known));
     try {
       const rest = { expectedPublicKey, signal, timeoutMs: options.timeoutMs };
       const signer = await this.signer(child, version, rest);
@@ -488,7 +511,7 @@ export class KeyClient {
     name: string,
     version?: number | WalletOptions,
     options: SignerOptions = {},
-  ): Promise<Signer & SchnorrMethods> {
+  ): Promise<Signer & SchnorrMethods & ExportMethod> {
     checkOptions(options, "expectedPublicKey");
     const given: WalletOptions =
       typeof version === "object" && version !== null ? version : { version };
@@ -502,7 +525,7 @@ export class KeyClient {
       timeoutMs,
       signal,
     });
-    return signerOf(this, name, pinnedKey(key, expected));
+    return signerOf(this, this.channel, name, pinnedKey(key, expected));
   }
 
   /** Returns a public key of this application, with the cluster's statement. */

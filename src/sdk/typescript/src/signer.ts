@@ -17,7 +17,7 @@ export interface SignOptions extends SignerSignOptions {
   version?: number;
 }
 
-/** One version of a signing key. Client.signer returns a Signer that also has SchnorrMethods. */
+/** One version of a signing key. Client.signer returns a Signer that also has SchnorrMethods and ExportMethod. */
 export interface Signer {
   /** The pinned version and public key. */
   readonly publicKey: Readonly<PublicKey>;
@@ -27,8 +27,16 @@ export interface Signer {
   sign(data: Data, options?: SignerSignOptions): Promise<Bytes>;
 }
 
+export interface ExportMethod {
+  /**
+   * Returns the private key as a binary age file. Only a key under ".export/" allows that. The
+   * recipient ("age1...") gets the wallet for good, so check first that it is the user's.
+   */
+  export(recipient: string, options?: CallOptions): Promise<Bytes>;
+}
+
 /** The result of Client.wallet. Pass it to kmsAccount for viem, or to KmsSigner for ethers. */
-export interface Wallet extends Signer, SchnorrMethods {
+export interface Wallet extends Signer, SchnorrMethods, ExportMethod {
   /** The Ethereum address of a secp256k1 key, the Solana address of an ed25519 key, otherwise empty. */
   readonly address: string;
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"math/big"
 
@@ -28,6 +29,7 @@ func (rowID) String() string { return "a row" }
 func (c *connected) obey(ctx context.Context, o order) (_ object, err error) {
 	var a struct {
 		Socket, Name, KDF string
+		Recipient         string
 		ID                any
 		Version           uint32
 		Generation        *uint32
@@ -49,6 +51,9 @@ func (c *connected) obey(ctx context.Context, o order) (_ object, err error) {
 		}
 		c.keys.signer = wallet
 		return object{"name": wallet.PublicKey().Name, "address": wallet.Address()}, nil
+	case "Export":
+		file, err := must(c.kms.Wallet(ctx, a.Name, a.ID, nil)).Export(ctx, a.Recipient)
+		return object{"hex": hex.EncodeToString(file)}, err
 	case "CurrentSigner":
 		signer, err := c.kms.Signer(ctx, a.Name, nil)
 		if err != nil {

@@ -22,7 +22,7 @@ const bytesMax = 255
 const Rule = "name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / and start with a letter, a digit or _" +
 	"; a child key is NAME#CONTEXT, with at most 255 bytes; the context has printable ASCII characters except space, : and #"
 
-var pattern = regexp.MustCompile(`^\w[\w./-]{0,127}(#[!"$-9;-~]+)?$`)
+var pattern = regexp.MustCompile(`^(\w[\w./-]{0,127}|\.(ex|im)port/\w[\w./-]{0,119})(#[!"$-9;-~]+)?$`)
 
 // IsValid reports whether name follows the rule.
 func IsValid(name string) bool { return len(name) <= bytesMax && pattern.MatchString(name) }
