@@ -139,6 +139,33 @@ static bool add_live_members(const struct state_shared *shared, struct arena *ar
 }
 
 /* Returns false without memory. */
+static bool add_voters(const struct state_shared *shared, struct arena *arena,
+                       Novakms__V1__GetStatusResponse *out) {
+    Novakms__V1__VoterReport *report = arena_take(arena, sizeof(*report));
+    ProtobufCBinaryData *items = arena_take(arena, VOTER_COUNT_MAX * sizeof(*items));
+    struct wallet *wallets = arena_take(arena, VOTER_COUNT_MAX * sizeof(*wallets));
+    struct voters_view view;
+    struct voters_health health;
+    if (report == NULL || items == NULL || wallets == NULL) {
+        return false;
+    }
+    novakms__v1__voter_report__init(report);
+    (void)state_store_lock(shared->kv);
+    report->n_voters = replica_voter_wallets(shared->replica, wallets);
+    replica_voters(shared->replica, &view);
+    replica_health(shared->replica, &health);
+    state_store_unlock(shared->kv, false);
+    for (size_t i = 0; i < report->n_voters; i++) {
+        items[i] = (ProtobufCBinaryData){ WALLET_BYTES, wallets[i].bytes };
+    }
+    report->voters = items;
+    report->is_voting = view.own_idx < view.count && health.can_write && health.can_read;
+    report->reaches_all = health.working_count == view.count;
+    out->voter_report = report->n_voters > 0 ? report : NULL;
+    return true;
+}
+
+/* Returns false without memory. */
 static bool add_sources(struct sources *sources, struct arena *arena,
                         Novakms__V1__GetStatusResponse *out) {
     if (sources == NULL) {
@@ -252,6 +279,7 @@ void dispatch_get_status(const struct method_call *m, const Novakms__V1__GetStat
         !add_signers(m->env->status, arena, &out) || !add_degraded(m->env, &now, arena, &out) ||
         !add_sources(m->env->shared.sources, arena, &out) ||
         (now.serving && !add_losses(m, now.master_hash, &out)) ||
+        (now.serving && !add_voters(&m->env->shared, arena, &out)) ||
         !add_live_members(&m->env->shared, arena, &out)) {
         fail_nomem(call);
         return;

@@ -161,19 +161,26 @@ static void note_enclave(const struct ctl_options *o, const struct ctl_node *nod
     c->tee_pubkey_len = key.len;
 }
 
-static RC ask_enclaves(const struct ctl_options *o, struct ctl_survey *s) {
-    char list[CTL_CANDIDATE_COUNT_MAX * URL_TARGET_BYTES] = "";
+RC ctl_ask_urls(const struct ctl_options *o, const char *list, size_t count,
+                struct ctl_nodes *nodes) {
     struct ctl_options named = *o;
-    AUTO(ctl_nodes_close)
-    struct ctl_nodes nodes = { .wants_evidence = true, .accepts_any_wallet = true };
-    for (size_t i = 0; i < s->candidate_count; i++) {
-        ctl_append(list, sizeof(list), "%s,", s->candidates[i].url);
-    }
+    nodes->wants_evidence = true;
+    nodes->accepts_any_wallet = true;
     named.where.server = list;
     named.where.server_wallet = CTL_NO_WALLET;
     named.where.registry = NULL;
-    ENSURE(ctl_nodes_open(&nodes, &named) == CTL_DONE && nodes.count == s->candidate_count, NOMEM);
-    ctl_nodes_ask(o, &nodes);
+    ENSURE(ctl_nodes_open(nodes, &named) == CTL_DONE && nodes->count == count, NOMEM);
+    ctl_nodes_ask(o, nodes);
+    return OK;
+}
+
+static RC ask_enclaves(const struct ctl_options *o, struct ctl_survey *s) {
+    char list[CTL_CANDIDATE_COUNT_MAX * URL_TARGET_BYTES] = "";
+    AUTO(ctl_nodes_close) struct ctl_nodes nodes = { 0 };
+    for (size_t i = 0; i < s->candidate_count; i++) {
+        ctl_append(list, sizeof(list), "%s,", s->candidates[i].url);
+    }
+    TRY(ctl_ask_urls(o, list, s->candidate_count, &nodes));
     for (size_t i = 0; i < nodes.count; i++) {
         note_enclave(o, &nodes.at[i], &s->candidates[i]);
     }

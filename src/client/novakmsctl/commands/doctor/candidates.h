@@ -15,6 +15,11 @@ struct ctl_urls {
 /* Reads the lists of --add. Returns false if one of them is invalid, or if they have too many URLs. */
 bool ctl_urls_of_options(const struct ctl_options *o, struct ctl_urls *out);
 
+/* Asks whichever enclaves respond at `count` distinct URLs, which commas separate. *nodes must be closed, and the
+ * caller closes it even on error. Blocks. NOMEM. */
+RC ctl_ask_urls(const struct ctl_options *o, const char *list, size_t count,
+                struct ctl_nodes *nodes);
+
 /* Completes a survey of AppRegistry with the registrar and the candidates. `listed` are the nodes that ctl_observe
  * has asked. A URL leaves *named once its node is listed and needs no funds, so that a long run later treats it like
  * any other instance. Blocks. Fails only if the chain cannot be read, or without memory. */

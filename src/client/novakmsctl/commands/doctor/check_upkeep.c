@@ -99,6 +99,12 @@ static const struct {
                                NULL },
     [TOPIC_NO_PAGES] = { "/status or /metrics of these nodes cannot be read, or are incomplete.",
                          "Allow both paths at their registered URLs.", NULL },
+    [TOPIC_CLIENT_PORT] = { "The client port of these nodes' hosts, by default 8442, leads to no "
+                            "serving node of its host.",
+                            "Run `tools/host/enclaves install HOST...`, which touches no enclave, "
+                            "and open the port in the firewall. If the port is new, have the "
+                            "applications' owners point their proxies at it, once.",
+                            NULL },
     [TOPIC_APPROVAL_OFF] = { "The build does not require approval of new code.",
                              "Consider `approval on` for the next version.", NULL },
     [TOPIC_SOURCES_OFF] = { "These nodes read the chain through Helios.",

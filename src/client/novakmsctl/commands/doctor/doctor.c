@@ -12,6 +12,7 @@
 #include "novakmsctl/commands/cluster/build_files.h"
 #include "novakmsctl/commands/doctor/candidates.h"
 #include "novakmsctl/commands/doctor/checks.h"
+#include "novakmsctl/commands/doctor/client_ports.h"
 #include "novakmsctl/commands/doctor/observe.h"
 #include "novakmsctl/commands/doctor/origin.h"
 #include "novakmsctl/commands/doctor/saved.h"
@@ -126,6 +127,23 @@ static void find_extra(struct run *run) {
 
 /* ---- One look at the cluster ---- */
 
+static RC observe(struct run *run, struct status *why) {
+    const struct ctl_options *o = run->o;
+    struct ctl_survey *s = &run->survey;
+    TRY(ctl_observe(o, run->nodes, s, why));
+    if (!s->registry.is_app_registry) {
+        return OK;
+    }
+    TRY(ctl_observe_candidates(o, run->nodes, &run->named, s, why));
+    /* An upgrade needs the ports only while old and new nodes serve. */
+    const unsigned main_count =
+        ctl_of_version(s, ctl_main_version(s, IS_WORKING, 0), IS_WORKING).count;
+    const bool checks_ports = o->command->id == CTL_UPGRADE
+                                  ? main_count < ctl_select(s, IS_WORKING, 0).count
+                                  : o->command->id == CTL_DOCTOR && !o->doctor.is_new_cluster;
+    return checks_ports && !s->ignores[TOPIC_CLIENT_PORT] ? ctl_observe_client_ports(o, s) : OK;
+}
+
 static RC examine(struct run *run, struct status *why) {
     const struct ctl_options *o = run->o;
     struct ctl_survey *s = &run->survey;
@@ -139,10 +157,7 @@ static RC examine(struct run *run, struct status *why) {
         s->ignores[i] = is_listed(o->doctor.ignore, ctl_topics[i].id);
     }
     *why = (struct status){ 0 };
-    struct rc rc = ctl_observe(o, run->nodes, s, why);
-    if (rc.err == E_OK && s->registry.is_app_registry) {
-        rc = ctl_observe_candidates(o, run->nodes, &run->named, s, why);
-    }
+    const struct rc rc = observe(run, why);
     status_complete(why, rc);
     if (rc.err != E_OK) {
         memset(&run->saved, 0, sizeof(run->saved));

@@ -16,6 +16,7 @@ struct ctl_doctor_options {
     const char *save_origin;
     const char *add[CTL_DOCTOR_LIST_COUNT_MAX];
     const char *stop_with;
+    uint64_t client_port; /* 0: not given. */
     bool is_vulnerable;
     bool is_new_cluster;
     bool revoke;

@@ -183,6 +183,11 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
                         ? "They are down."
                         : "On the platform, shut down only the instances in this step's heading.");
     ctl_item_shut_down(item, p->s, &running);
+    if (p->s->registry.is_app_registry && running.count > 0 &&
+        span_has_prefix(span_str(p->s->at[ctl_set_first(&running)].release), SPAN_LIT("0.5."))) {
+        ctl_item_advise(item, "Applications that were set up with 0.5.0 use these nodes' own "
+                              "ports, and must first move to the hosts' client port, 8442.");
+    }
     if (is_last && wants_proof(p) && running.count == 0) {
         ctl_item_advise(
             item,
@@ -238,6 +243,11 @@ static void retire(const struct plan *p, unsigned spare_count) {
             ctl_instance_is_disowned(&p->s->at[ctl_set_first(&set)])) {
             ctl_advise_give_up(item, p->s, &set);
         }
+        return;
+    }
+    /* Applications reach the new nodes only through the client ports. After a shutdown, a port needs a moment. */
+    if (ctl_select(p->s, IS_LEAVING, 0).count == 0 && !p->s->is_vulnerable &&
+        ctl_check_verdicts(p->s, p->r, TOPIC_CLIENT_PORT)) {
         return;
     }
     if (!has_last_voucher(p, &set) || !ctl_check_synced(p->s, p->r, p->version_id)) {

@@ -146,6 +146,21 @@ static void note_sources(struct ctl_instance *node, const Novakms__V1__GetStatus
     }
 }
 
+static void note_voters(struct ctl_instance *node, const Novakms__V1__VoterReport *report) {
+    if (report == NULL || report->n_voters > CTL_VOTER_COUNT_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < report->n_voters; i++) {
+        if (report->voters[i].len != WALLET_BYTES) {
+            return;
+        }
+        memcpy(node->voter_wallets[i].bytes, report->voters[i].data, WALLET_BYTES);
+    }
+    node->voter_wallet_count = report->n_voters;
+    mark(node, IS_VOTING, report->is_voting);
+    mark(node, REACHES_ALL, report->reaches_all);
+}
+
 void ctl_note_attestation(struct ctl_survey *s, size_t idx, enum ctl_topic topic, bool passes) {
     struct ctl_instance *node = &s->at[idx];
     /* attestation-missing alone accepts an old release, and must not disown a node whose state is unknown. */
@@ -168,11 +183,12 @@ void ctl_note_calls(struct ctl_survey *s, size_t idx, const Novakms__V1__GetStat
     }
     note_status(node, status);
     note_sources(node, status);
+    note_voters(node, status->voter_report);
     node->refuses_export = status->cause[0] != '\0' && recovery != NULL && !recovery->is_stranded;
     for (size_t i = 0; i < status->n_live_members; i++) {
         const size_t other = ctl_find_wallet(s, span_of(status->live_members[i]->wallet));
         if (other < s->count) {
-            s->at[other].traits |= IS_HEARD;
+            s->at[other].traits |= IS_HEARD | IS_SEEN_ALIVE;
         }
     }
 }

@@ -77,6 +77,7 @@ static void print_procedure(FILE *out, const struct ctl_options *o) {
         (void)fputs(" recover", out);
     }
     print_number(out, "nodes", ctl_node_count(o));
+    print_number(out, "client-port", o->doctor.client_port);
     print_option(out, "safe-file", o->safe_file);
     print_option(out, "stop-with", o->doctor.stop_with);
     for (size_t i = 0; i < CTL_DOCTOR_LIST_COUNT_MAX; i++) {

@@ -8,6 +8,7 @@
 
 #include "novakmsctl/commands/doctor/changes.h"
 #include "novakmsctl/commands/doctor/doctor.h"
+#include "novakmsctl/commands/doctor/guard.h"
 #include "novakmsctl/commands/doctor/origin.h"
 #include "novakmsctl/commands/doctor/shell.h"
 #include "novakmsctl/common/command.h"
@@ -211,6 +212,45 @@ static json_t *item_json(const struct ctl_options *o, const struct ctl_survey *s
                      item->page);
 }
 
+/* Takes ownership of both objects. */
+static json_t *merge(json_t *object, json_t *members) {
+    if (json_object_update_new(object, members) != 0) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
+static json_t *wallet_json(const struct wallet *wallet) {
+    return wallet_is_zero(wallet) ? json_null() : ctl_json_wallet(wallet->bytes);
+}
+
+/* What a node of the user's code says over its own TLS connection. --ignore has no effect on it. */
+static json_t *attested_json(const struct ctl_survey *s, const struct ctl_instance *node) {
+    if (!s->is_code_pinned || node->verdicts[TOPIC_ATTESTATION_FAILED] != CTL_PASSES) {
+        return json_null();
+    }
+    json_t *voters = json_array();
+    for (size_t i = 0; i < node->voter_wallet_count; i++) {
+        push(&voters, ctl_json_wallet(node->voter_wallets[i].bytes));
+    }
+    const bool serves =
+        ctl_instance_is(node, IS_WORKING, 0) && strcmp(node->secret_hash, s->secret_hash) == 0;
+    return json_pack("{s:b,s:o,s:b,s:b}", "serves", serves, "voters", voters, "voting",
+                     ctl_instance_is(node, IS_VOTING, 0), "reaches_all",
+                     ctl_instance_is(node, REACHES_ALL, 0));
+}
+
+/* The members that an instance has only on AppRegistry, for tools/host. */
+static json_t *standing_json(const struct ctl_survey *s, size_t idx) {
+    const struct ctl_instance *node = &s->at[idx];
+    struct ctl_set alone = { 0 };
+    ctl_set_add(&alone, idx);
+    return json_pack("{s:b,s:b,s:o,s:s?}", "responds", ctl_instance_is(node, IS_RUNNING, 0),
+                     "heard", ctl_instance_is(node, IS_SEEN_ALIVE, 0), "attested",
+                     attested_json(s, node), "stop_obstacle", ctl_stop_obstacle(s, &alone));
+}
+
 static json_t *instances_json(const struct ctl_survey *s) {
     json_t *list = json_array();
     for (size_t i = 0; i < s->count; i++) {
@@ -219,21 +259,19 @@ static json_t *instances_json(const struct ctl_survey *s) {
         for (size_t k = 0; k < node->source_count; k++) {
             sources = ctl_json_add_source(sources, view_of(&node->sources[k]));
         }
-        push(&list, json_pack("{s:o,s:o,s:o,s:s,s:s,s:o,s:o,s:o,s:o,s:o}", "instance_id",
-                              ctl_json_u64(node->id), "version_id", ctl_json_u64(node->version_id),
-                              "wallet", ctl_json_wallet(node->wallet.bytes), "url", node->url,
-                              "state", state_of(node), "release", ctl_json_text(node->release),
-                              "reason", ctl_json_text(node->reason), "secret_origin",
-                              ctl_json_text(node->secret_origin), "secret_giver",
-                              wallet_is_zero(&node->secret_giver)
-                                  ? json_null()
-                                  : ctl_json_wallet(node->secret_giver.bytes),
-                              "chain_sources", sources));
+        json_t *entry = json_pack(
+            "{s:o,s:o,s:o,s:s,s:s,s:o,s:o,s:o,s:o,s:o}", "instance_id", ctl_json_u64(node->id),
+            "version_id", ctl_json_u64(node->version_id), "wallet",
+            ctl_json_wallet(node->wallet.bytes), "url", node->url, "state", state_of(node),
+            "release", ctl_json_text(node->release), "reason", ctl_json_text(node->reason),
+            "secret_origin", ctl_json_text(node->secret_origin), "secret_giver",
+            wallet_json(&node->secret_giver), "chain_sources", sources);
+        push(&list, s->registry.is_app_registry ? merge(entry, standing_json(s, i)) : entry);
     }
     return list;
 }
 
-/* Takes ownership of the object. Only a cluster on AppRegistry has the member. */
+/* Takes ownership of the object. Only a cluster on AppRegistry has these members. */
 static json_t *with_candidates(const struct ctl_survey *s, json_t *object) {
     if (!s->registry.is_app_registry) {
         return object;
@@ -241,17 +279,12 @@ static json_t *with_candidates(const struct ctl_survey *s, json_t *object) {
     json_t *list = json_array();
     for (size_t i = 0; i < s->candidate_count; i++) {
         const struct ctl_candidate *c = &s->candidates[i];
-        push(
-            &list,
-            json_pack("{s:s,s:s,s:o,s:o}", "url", c->url, "state", candidate_states[c->state],
-                      "reason", ctl_json_text(c->reason), "wallet",
-                      wallet_is_zero(&c->wallet) ? json_null() : ctl_json_wallet(c->wallet.bytes)));
+        push(&list,
+             json_pack("{s:s,s:s,s:o,s:o}", "url", c->url, "state", candidate_states[c->state],
+                       "reason", ctl_json_text(c->reason), "wallet", wallet_json(&c->wallet)));
     }
-    if (json_object_set_new(object, "new_enclaves", list) != 0) {
-        json_decref(object);
-        return NULL;
-    }
-    return object;
+    return merge(object, json_pack("{s:o,s:o}", "new_enclaves", list, "registrar",
+                                   wallet_json(&s->registrar)));
 }
 
 /* Returns NULL for an empty message. */

@@ -22,6 +22,7 @@
 #define CTL_URL_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789.-_:/[]"
 #define CTL_ADD_COUNT_MAX 9 /* The URLs of --add. */
 #define CTL_CANDIDATE_COUNT_MAX 12
+#define CTL_VOTER_COUNT_MAX 32
 
 /* What is known of an instance. A missing trait does not imply its opposite. */
 enum {
@@ -51,6 +52,9 @@ enum {
     HAS_RECOVERED = 1 << 20,   /* It awaits shares no longer, and is about to use their secret. */
     IS_EXTRA = 1 << 21, /* It was started only to prove that an upgrade's nodes admit another. */
     IS_STRICT = 1 << 22,
+    IS_VOTING = 1 << 23, /* This and the next are from its VoterReport. */
+    REACHES_ALL = 1 << 24,
+    IS_SEEN_ALIVE = 1 << 25, /* Like IS_HEARD, but not from a page, which a host can alter. */
 };
 
 /* Some of a survey's instances, by index. */
@@ -111,6 +115,9 @@ struct ctl_instance {
 
     size_t source_count; /* 0: it reads Helios, or has not responded. */
     struct ctl_source sources[SOURCES_COUNT_MAX];
+
+    size_t voter_wallet_count; /* From its VoterReport; 0 without one. */
+    struct wallet voter_wallets[CTL_VOTER_COUNT_MAX];
 
     /* From its pages. */
     uint64_t voter_count;     /* 0: it has no voter set. */

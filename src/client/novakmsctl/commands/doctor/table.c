@@ -48,6 +48,10 @@ static bool parse_urls(const char *text, void *field) {
     return parse_list(text, field, is_url);
 }
 
+static bool parse_port(const char *text, void *field) {
+    return cli_parse_count(text, UINT16_MAX, field);
+}
+
 unsigned ctl_node_count(const struct ctl_options *o) {
     uint64_t count = 0;
     return o->nodes != NULL && cli_parse_count(o->nodes, CTL_INSTANCE_COUNT_MAX, &count)
@@ -121,6 +125,9 @@ static const struct cli_option options[] = {
     { "stop-with", "COMMAND", NULL, 0, cli_parse_text, CTL_FIELD(doctor.stop_with), "a command",
       "On AppRegistry: after asking, run COMMAND with the URL of each node that is to be shut "
       "down." },
+    { "client-port", "N", "NOVAKMS_CLIENT_PORT", 0, parse_port, CTL_FIELD(doctor.client_port),
+      "a port from 1 to 65535",
+      "On AppRegistry: the hosts' client port. Default: 8442, for nodes on port 8443 or 8444." },
     { "pin", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(doctor.pins), "",
       "Only write the newest generation and today's SNAPSHOT into the configuration folder, or a "
       "fork's ./Dockerfile." },
@@ -130,7 +137,8 @@ static const struct cli_option options[] = {
 
 /* clang-format off */
 #define CHECK_USES \
-    { .name = "add", .combines = true }, { .name = "rpc-url" }, { .name = "ignore", .combines = true }
+    { .name = "add", .combines = true }, { .name = "rpc-url" }, { .name = "ignore", .combines = true }, \
+    { .name = "client-port" }
 #define PROCEDURE_USES \
     { .name = "gone", .combines = true }, { .name = "give-up", .combines = true }, \
     { .name = "once" }, { .name = "safe-file" }

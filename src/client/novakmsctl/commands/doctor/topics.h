@@ -104,6 +104,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "They cannot give the master secret to a new node, and leave service within a day.") \
     X(RUNTIME_SCHEME, "runtime-scheme", WARNING, "runbooks/runtime-scheme", "Rebuilt applications may be refused.") \
     X(NO_PAGES, "pages-unreadable", WARNING, "monitoring", "Their voters, backups and capacity are not checked.") \
+    X(CLIENT_PORT, "client-port", WARNING, "hosts", "Applications that use that port cannot reach these nodes.") \
     X(UNSAVED, "unsaved-data", CRITICAL, "runbooks/nodes-stranded", "The writes since the last backup are lost.") \
     X(SPARE_VERSION, "version-unused", ADVICE, "upgrade", \
       "No rotation can start. Without approval, a new instance of an ENROLLED version gets the secret.") \
