@@ -46,6 +46,8 @@ def shell_code(net: Devnet, home: pathlib.Path, files: dict[str, str], own: dict
             shutil.copy(source, home / name)
     values = {"NOVAKMS_CLUSTER": home / "kms.cluster", "NOVAKMS_ANCHOR_DIR": home / "anchors",
               "NOVAKMS_ATTESTATION_ROOT": TEST_ROOT, "RPC_URL": state["rpc_url"], **own}
+    if "client_port" in state:
+        values["NOVAKMS_CLIENT_PORT"] = state["client_port"]
     if not state["direct"]:
         values["https_proxy"] = "http://" + state["proxy"]
     path = f"{pathlib.Path(state['programs']['novakmsctl']).parent}:{PROGRAMS}"

@@ -3,24 +3,34 @@
 
 An enclave is `nova-runtime --simulate` with nsm-sim. Unix sockets in the folder enclave-N replace vsock.
 The host relays the enclave's TLS port, its pages and its log, and gives it a CONNECT proxy. The TLS port
-and the proxy pass through a devnet-wire, so that they can be cut."""
+and the proxy pass through a devnet-wire, so that they can be cut.
+
+A host has a loopback address, two slots, and HAProxy with the real configuration on its client port. A
+slot is a link to an enclave's folder. Unlike on a real host, each node has a TLS port of its own."""
 from __future__ import annotations
 
 import contextlib
 import os
 import shutil
 import signal
-from typing import TYPE_CHECKING
+import sys
+import time
+from typing import TYPE_CHECKING, Any
 
 import devnet_folder
 from attestation_lib import image_of, measured_pcrs
-from devnet_base import ROOT, Failure, free_ports, is_running, last_line, stop, until
+from devnet_base import ROOT, Failure, free_ports, is_running, last_line, listens, stop, until
 from devnet_chain import cast
 from devnet_ways import START_S, Node, chain_access, start_wire, trust_roots
+
+sys.path.append(str(ROOT / "tools/host"))
+import restart  # noqa: E402
 
 if TYPE_CHECKING:
     from devnet_lib import Devnet
 
+Host = dict[str, Any]  # name, address, client_url, and slots: the name of each slot's latest node.
+HAPROXY = ROOT / ".cache/bin/haproxy"
 PCR_BYTES = 48
 # What the image of a cluster on plain Nitro must have, in the settings of a development build.
 IMAGE_SETTINGS = {"NODE_REQUIRE_TEE_KEY": "true", "NODE_HTTP_API": "false"}
@@ -37,8 +47,10 @@ def folder_of(node: Node) -> str:
 
 
 class Hosts:
-    """Each node has a host of its own, and keeps its URL. Every start makes a new wallet, which is not
-    registered. An enclave is terminated without a signal."""
+    """A node keeps its host and its URL. Every start makes a new wallet, which is not registered. An
+    enclave is terminated without a signal.
+
+    Only `crash` and `reboot` restart an enclave. One that exits by itself has a bug, and stays down."""
 
     DRAIN_S = 0
     BOOT_S = START_S
@@ -93,15 +105,77 @@ class Hosts:
     def prepare(self) -> None:
         if shutil.which("socat") is None:
             raise Failure("socat is missing: tools/setup --devnet installs it")
+        if not HAPROXY.exists():
+            raise Failure("haproxy is missing: tools/setup --devnet installs it")
+        self.net.state.update(hosts=[], client_port=free_ports(1)[0])
+
+    def host(self, name: str) -> Host:
+        """By number, name or address."""
+        hosts: list[Host] = self.net.state["hosts"]
+        for host in hosts:
+            if host["name"] in (name, "host-" + name) or host["address"] == name:
+                return host
+        raise Failure("'%s' is no host here: it must be one of %s"
+                      % (name, ", ".join(host["name"] for host in hosts)))
+
+    def running_on(self, host: Host) -> dict[str, Node]:
+        """By slot."""
+        return {slot: self.net.node(name) for slot, name in host["slots"].items()
+                if is_running(self.net.find_process(name))}
+
+    def start_proxy(self, host: Host) -> None:
+        address = host["client_url"].removeprefix("https://")
+        sockets = {"%s_%s" % (slot.upper(), kind): "unix@%s-%s/%s" % (host["name"], slot, file)
+                   for slot in host["slots"]
+                   for kind, file in (("TLS", "wire"), ("PAGES", "enclave-8000"))}
+        self.net.start_process(host["name"] + "-clients", [
+            str(HAPROXY), "-db", "-n", "256", "-f", str(ROOT / "tools/host/files/haproxy.cfg")],
+            {"CLIENT_ADDRESS": address, **sockets})
+        until("the client port of %s did not open" % host["name"], lambda: listens(address), START_S)
+
+    def choose_host(self, version: int) -> Host:
+        """The first that has a free slot and does not run this image, or else a new one."""
+        hosts: list[Host] = self.net.state["hosts"]
+        for host in hosts:
+            versions = [node["version"] for node in self.running_on(host).values()]
+            if len(versions) < len(host["slots"]) and version not in versions:
+                return host
+        address = "127.0.1.%d" % (len(hosts) + 1)
+        hosts.append({"name": "host-%d" % (len(hosts) + 1), "address": address,
+                      "client_url": "https://%s:%d" % (address, self.net.state["client_port"]),
+                      "slots": {"a": "", "b": ""}})
+        for stale in self.net.dir.glob(hosts[-1]["name"] + "-[ab]"):  # From an earlier devnet.
+            stale.unlink()
+        self.start_proxy(hosts[-1])
+        return hosts[-1]
+
+    def take_slot(self, node: Node) -> None:
+        """The node's earlier slot, or else the first free one."""
+        host = self.host(node["host"])
+        free = [slot for slot in host["slots"] if slot not in self.running_on(host)]
+        if not free:
+            raise Failure("both slots of %s are in use" % host["name"])
+        slot = min(free, key=lambda name: host["slots"][name] != node["name"])
+        host["slots"][slot] = node["name"]
+        link = self.net.dir / ("%s-%s" % (host["name"], slot))
+        link.unlink(missing_ok=True)
+        link.symlink_to(folder_of(node))
 
     def prepare_host(self, node: Node) -> None:
-        """Each host has a loopback address of its own."""
+        """Chooses the node's host, and starts its relays."""
+        for other in self.net.state["hosts"]:  # A removed node may have had this name and folder.
+            for slot in [slot for slot, name in other["slots"].items() if name == node["name"]]:
+                other["slots"][slot] = ""
+                (self.net.dir / ("%s-%s" % (other["name"], slot))).unlink()
+        host = self.choose_host(node["version"])
+        node["host"] = host["name"]
         net, number, folder = self.net, node["number"], folder_of(node)
         shutil.rmtree(net.dir / folder, ignore_errors=True)
         (net.dir / folder).mkdir()
         (net.dir / (node["name"] + ".log")).unlink(missing_ok=True)
         node["wire"] = start_wire(net, "wire-%d" % number, "--target", folder + "/enclave-8443",
-                                  "--host", "127.0.1.%d" % ((number - 1) % 254 + 1))
+                                  "--host", host["address"])
+        net.order(node, "open %s/wire %s" % (folder, node["wire"]["forward"]))
         net.order(node, "open %s/parent-10000 %s" % (folder, node["wire"]["proxy"]))
         port, = free_ports(1)
         node.update(url="https://" + node["wire"]["forward"], http="127.0.0.1:%d" % port)
@@ -115,6 +189,8 @@ class Hosts:
               START_S)
 
     def launch(self, node: Node) -> None:
+        self.take_slot(node)
+        node["started_unix_s"] = time.time()
         for name in ("nsm", "enclave-8443", "enclave-8000"):
             (self.net.dir / folder_of(node) / name).unlink(missing_ok=True)
         self.start_enclave(node, folder_of(node), self.environment(node))
@@ -153,3 +229,24 @@ class Hosts:
         self.kill(node)
         self.launch(node)
         self.await_wallet(node)
+
+    def crash(self, node: Node) -> None:
+        """Kills the enclave. Its slot starts the image again, after the same pause as on a real host."""
+        self.net.kill(node)
+        has_run_long = time.time() - node["started_unix_s"] >= restart.STABLE_S
+        count = 0 if has_run_long else node.get("crash_count", 0)
+        node["crash_count"] = count + 1
+        time.sleep(restart.delay_s(count))
+        self.start_again(node)
+
+    def reboot(self, host: Host) -> list[Node]:
+        """Returns the nodes that came back, which are those that ran."""
+        nodes = list(self.running_on(host).values())
+        for node in nodes:
+            self.net.kill(node)
+        stop([self.net.find_process(host["name"] + "-clients")], 0)
+        self.start_proxy(host)
+        for node in nodes:
+            node["crash_count"] = 0
+            self.start_again(node)
+        return nodes

@@ -13,6 +13,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -176,6 +177,9 @@ class Devnet:
                       "block_ms": getattr(options, "block_ms", devnet_sequencer.BLOCK_MS),
                       "nodes": [], "past": [], "processes": [], **self.KIND}
         devnet_custody.write_owner_key(self.dir)
+        if (developer := self.dir / devnet_custody.HOMES / "developer").exists():  # It may have edits.
+            kept = developer.rename(tempfile.mkdtemp(prefix="former-developer-", dir=self.dir))
+            say(f"the developer's files of the last devnet are now in {kept}")
         shutil.rmtree(self.dir / devnet_custody.HOMES, ignore_errors=True)  # Their chain is gone.
         if getattr(options, "custodians", False) and "RECOVERY_CUSTODIANS" not in self.state["settings"]:
             listed = devnet_custody.make_custodians(self.dir)

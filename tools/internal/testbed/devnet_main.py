@@ -14,7 +14,8 @@ they know their URL, SIGTERM ends them, and they come back with the same wallet.
 
 With --plain the cluster runs as on plain AWS Nitro: on AppRegistry, with chain sources and approval, and
 under nova-runtime. Nodes that are added or restarted wait until the operator registers them. The command
-enclave builds and runs an application that the nodes attest.
+enclave builds and runs an application that the nodes attest. Each host has two slots and a client port,
+and a node of a new version starts beside an old one.
 
 tools/devnet run             in the foreground (also without a command); Ctrl-C stops everything
 tools/devnet up              in the background
@@ -258,6 +259,18 @@ def plain(net: Devnet, command: str) -> devnet_plain.PlainDevnet:
     return net
 
 
+def command_crash(net: Devnet, options: Options) -> None:
+    node = net.node(options.node)
+    plain(net, options.command).way.crash(node)
+    net.await_started([node], 0)
+
+
+def command_reboot(net: Devnet, options: Options) -> None:
+    hosts = plain(net, options.command).way
+    for node in hosts.reboot(hosts.host(options.host)):
+        net.await_started([node], 0)
+
+
 def people(net: Devnet, command: str) -> People:
     if "safe" in net.state:
         raise Failure("%s signs as the operator, so it needs a devnet without --safe" % command)
@@ -303,7 +316,12 @@ Operand = tuple[str, dict[str, Any]]
 Command = tuple[str, str, tuple[Operand, ...], Do]
 NODE: Operand = ("node", {"help": "1, 2, ..., node-1, ..., or its URL"})
 FAULTS: tuple[Command, ...] = (
-    ("kill", "end a node with SIGKILL", (NODE,), lambda net, o: net.kill(net.node(o.node))),
+    ("kill", "end a node with SIGKILL; it stays down", (NODE,),
+     lambda net, o: net.kill(net.node(o.node))),
+    ("crash", "kill a node, whose host then restarts it as a new enclave (with --plain)", (NODE,),
+     command_crash),
+    ("reboot", "reboot a host, which restarts the enclaves that ran (with --plain)",
+     (("host", {"help": "1, 2, ..., host-1, ..., or its address"}),), command_reboot),
     ("kill-instances", "kill nodes by the instance ids that novakmsctl prints",
      (("ids", {"type": numbers, "help": "such as 2,3"}),), lambda net, o: net.kill_instances(o.ids)),
     ("stop", "end a node with SIGTERM: it hands over what only it has (with --direct)", (NODE,),
@@ -365,7 +383,8 @@ OPERATIONS: tuple[Command, ...] = (
     ("env", "print shell code for following the manual as the operator, a custodian or a developer",
      (("--custodian", {"type": int, "metavar": "N"}),
       ("--developer", {"nargs": "?", "const": "", "metavar": "FOLDER", "help":
-                       "with --plain: an application's owner, who works in a copy of this folder"})),
+                       "with --plain: an application's owner; their directory gets a copy of FOLDER's "
+                       "application file, and `enclave build` takes the other files from FOLDER"})),
      command_env),
     ("show", "what runs where, and commands to paste", (), lambda net, o: devnet_show.show(net)),
 )

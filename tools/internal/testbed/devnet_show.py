@@ -122,6 +122,8 @@ def places(net: Devnet) -> dict[str, str]:
         where["proxy"] = "http://%s, which knows these names" % net.state["proxy"]
     for number, source in enumerate(net.sources, 1):
         where["source-%d" % number] = "https://%s/, and %s" % (host_name(number), source.plain)
+    for host in net.state.get("hosts", ()):
+        where[host["name"] + "-clients"] = host["client_url"] + ", the client port"
     for node in net.nodes:
         if "url" not in node:
             raise Failure("%s is still starting; try again in a moment" % node["name"])
