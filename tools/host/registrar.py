@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The registrar's account. Foundry's cast holds its key, and sends its transactions."""
+import json
+import os
+import pathlib
+import re
+
+from cluster_view import execute
+from slots import Failure, Json
+
+REPLACEMENT_GAS = 400_000  # One registration and one stop.
+RECEIPT_WAIT_S = 60
+RPC_WAIT_S = 15
+
+
+def rpc_urls(cluster_file: str) -> list[str]:
+    """Returns the servers that novakmsctl uses."""
+    found = re.search(r"(?m)^\s*rpc_url\s*=(.*)", pathlib.Path(cluster_file).read_text())
+    text = os.environ.get("NOVAKMS_RPC_URL") or (found[1] if found else "")
+    urls = text.replace(",", " ").split()
+    if not urls:
+        raise Failure(f"{cluster_file} has no rpc_url; set NOVAKMS_RPC_URL")
+    return urls
+
+
+class Registrar:
+    def __init__(self, cluster_file: str, wallet_options: list[str]) -> None:
+        self.urls, self.wallet_options = rpc_urls(cluster_file), wallet_options
+        self.address = self.cast("wallet", "address", *wallet_options).lower()
+
+    def cast(self, *words: str) -> str:
+        """After a failure, the next call uses the next server."""
+        done = execute(["cast", *words],
+                       {"ETH_RPC_URL": self.urls[0], "ETH_RPC_TIMEOUT": str(RPC_WAIT_S)})
+        if done.returncode != 0 or not done.stdout.strip():
+            self.urls.append(self.urls.pop(0))
+            text = re.sub(r"\w+://[^\s)]+", "URL", " ".join(done.stderr.split()))  # It may have a key.
+            raise Failure(f"cast {words[0]} failed: {text[:400]}")
+        return done.stdout.strip()
+
+    def next_nonce(self) -> int:
+        """Ignores pending transactions, so a new transaction replaces one and never queues behind it."""
+        return int(self.cast("nonce", self.address, "--block", "latest"))
+
+    def affordable_replacements(self) -> int:
+        price_wei = max(int(self.cast("gas-price")), 1)
+        return int(self.cast("balance", self.address)) // (price_wei * REPLACEMENT_GAS)
+
+    def send(self, transaction: Json, nonce: int) -> str:
+        """Returns the hash once the transaction has succeeded. After a failure it may still be mined."""
+        receipt = json.loads(self.cast(
+            "send", transaction["to"], transaction["data"], "--chain", str(transaction["chain_id"]),
+            "--nonce", str(nonce), "--timeout", str(RECEIPT_WAIT_S), "--json", *self.wallet_options))
+        if receipt["status"] != "0x1":
+            raise Failure(f"the transaction {receipt['transactionHash']} has reverted")
+        return str(receipt["transactionHash"])
