@@ -178,9 +178,8 @@ def test_a_relay_writes_at_most_16_kib(name: str) -> None:
     """A SEQPACKET socket in place of vsock shows the size of a write."""
     command = command_of(unit(name), {"TLS_PORT": "", "PAGES_PORT": "", "CID": ""})[:-2]
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    with near, far:
-        subprocess.run([*command, "-u", "OPEN:/dev/zero,readbytes=65536", "STDOUT"], stdout=far.fileno(),
-                       check=True, timeout=DEADLINE_S)
+    near.settimeout(DEADLINE_S)
+    with far, subprocess.Popen([*command, "-u", "OPEN:/dev/zero", "STDOUT"], stdout=far.fileno()), near:
         assert 0 < len(near.recv(65536)) <= 16384
 
 
