@@ -493,7 +493,7 @@ static void run_row(const struct row *row, bool is_plain, char found[static CTL_
 static void assert_no_platform(void) {
     static const char *const names[] = { "platform",     "Helios",    "Odyn,",
                                          "verify-image", ", deploy ", "enroll the" };
-    ctl_report_reword(&survey, &report);
+    ctl_report_finish(&survey, &report);
     for (size_t i = 0; i < report.count; i++) {
         const struct ctl_item *item = &report.at[i];
         assert_true(strlen(item->action) + 1 < sizeof(item->action));

@@ -13,9 +13,10 @@ static bool ask_about_silent(struct ctl_item *item, const struct ctl_survey *s) 
     const struct ctl_set silent = ctl_select(s, 0, IS_RUNNING | IS_GONE);
     if (silent.count > 0) {
         ctl_item_advise(item,
-                        "Check on the platform whether the instances that do not respond still "
+                        "Check %s whether the instances that do not respond still "
                         "run. If one does, fix the network and do not restart it: it may hold the "
-                        "only copy of some data. Name with --gone only those that have exited.");
+                        "only copy of some data. Name with --gone only those that have exited.",
+                        ctl_phrase(s, PHRASE_WHERE_TO_CHECK));
         ctl_advise_restarts(item, s, &silent);
         ctl_item_again(item, s, "gone", &silent);
     }
@@ -50,14 +51,16 @@ static void advise_deploy(struct ctl_item *item, const struct ctl_survey *s, uin
     }
     const unsigned count = ctl_wanted_count(s) - present_count;
     const char *plural = count == 1 ? "" : "s";
+    item->starts_nodes = true;
     if (version_id != 0 && s->versions[version_id].status == AUTH_VERSION_ENROLLED) {
-        ctl_item_advise(item, "On the platform, deploy %u instance%s of version %" PRIu64 ".",
-                        count, plural, version_id);
+        ctl_item_advise(item, "%s %u instance%s of version %" PRIu64 ".",
+                        ctl_phrase(s, PHRASE_START), count, plural, version_id);
     } else {
         ctl_item_advise(item,
-                        "On the platform, deploy %u instance%s of an ENROLLED version that the "
-                        "custodians accept. If there is none, build and enroll one.",
-                        count, plural);
+                        "%s %u instance%s of an ENROLLED version that the "
+                        "custodians accept. If there is none, %s.",
+                        ctl_phrase(s, PHRASE_START), count, plural,
+                        ctl_phrase(s, PHRASE_BUILD_ONE));
     }
 }
 
@@ -190,11 +193,13 @@ static void report_restart(const struct ctl_survey *s, struct ctl_report *r,
                                            "The data of these nodes is saved, and a threshold of "
                                            "custodians has reported that they are ready.");
     ctl_item_advise(
-        item, "The risk: every call fails until the restore. Writes after the save, and those that "
-              "only the dead nodes had, are lost. If too few custodians can give their shares, "
-              "every key is lost for good. So first have the custodians sync again, and make sure "
-              "that KMSRegistry's owner can sign. Stop the applications' writes, save again, and "
-              "copy the files. Then shut these instances down on the platform, and recover.");
+        item,
+        "The risk: every call fails until the restore. Writes after the save, and those that "
+        "only the dead nodes had, are lost. If too few custodians can give their shares, "
+        "every key is lost for good. So first have the custodians sync again, and make sure "
+        "that KMSRegistry's owner can sign. Stop the applications' writes, save again, and "
+        "copy the files. Then shut these instances down %s, and recover.",
+        ctl_phrase(s, PHRASE_WHERE_TO_SHUT_DOWN));
     ctl_item_sync(item);
     ctl_item_save(item, s, survivors);
     ctl_item_again(item, s, "gone", &all);
@@ -263,10 +268,10 @@ static bool check_stranded(const struct ctl_survey *s, struct ctl_report *r) {
     ctl_item_advise(
         item, "Leave them running, and save their data (nodes of 0.2.0 and older refuse that).");
     if (revoked_id == 0) {
-        ctl_item_advise(
-            item, "Then fix the chain sources or Helios's servers, and the nodes return by "
-                  "themselves. If "
-                  "those servers are gone for good, new nodes need a version that names others.");
+        ctl_item_advise(item,
+                        "Then fix the %s, and the nodes return by themselves. If those servers are "
+                        "gone for good, new nodes need a version that names others.",
+                        ctl_phrase(s, PHRASE_CHAIN_SERVERS));
     } else if (ctl_offer_version(
                    item, s,
                    (struct ctl_change){ .kind = CTL_DEPRECATE_VERSION, .id = revoked_id })) {
@@ -401,7 +406,7 @@ static bool check_not_started(const struct ctl_survey *s, struct ctl_report *r) 
                     "%s There is nothing to recover. But if this cluster has served before, "
                     "somebody has reset the hash: start no node, and follow "
                     "docs/operators/runbooks/master-secret-changed.md.",
-                    s->count == 0 ? "Deploy the first instance."
+                    s->count == 0 ? ctl_phrase(s, PHRASE_START_FIRST)
                                   : "Remove the reason that the first instance reports.");
     return true;
 }
@@ -563,9 +568,8 @@ bool ctl_check_outage(const struct ctl_survey *s, struct ctl_report *r) {
         struct ctl_item *item = ctl_report_add(r, TOPIC_APP_INACTIVE, NULL,
                                                "The KMS app is not ACTIVE in the registry.");
         const struct ctl_set holders = ctl_select(s, HAS_SECRET, 0);
-        ctl_item_advise(
-            item,
-            "Leave the nodes running, save their data, and ask the platform to activate the app.");
+        ctl_item_advise(item, "Leave the nodes running, save their data, and %s.",
+                        ctl_phrase(s, PHRASE_ACTIVATE_APP));
         ctl_item_save(item, s, &holders);
         return true;
     }
@@ -613,13 +617,13 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set unsettled = ctl_unsettled(s);
     (void)ctl_check_unreachable(s, r);
     if (excluded.count > 0) {
-        struct ctl_item *item =
-            ctl_report_add(r, TOPIC_EXCLUDED, &excluded,
-                           "These instances run, but their version is revoked, or they were "
-                           "registered without zero-knowledge verification.");
+        struct ctl_item *item = ctl_report_add(
+            r, TOPIC_EXCLUDED, &excluded, "These instances run, but their version is revoked%s.",
+            ctl_phrase(s, PHRASE_OR_UNVERIFIED));
         ctl_item_advise(
-            item, "Save any data that they have%s. Do not deprecate a revoked version.",
-            ctl_lines_across(s, &excluded) != CTL_LINES_SAME ? "" : ", and stop them on chain");
+            item, "Save any data that they have%s.%s",
+            ctl_lines_across(s, &excluded) != CTL_LINES_SAME ? "" : ", and stop them on chain",
+            ctl_phrase(s, PHRASE_KEEP_REVOKED));
         ctl_advise_give_up(item, s, &excluded);
     }
     if (idle.count > 0) {
@@ -659,10 +663,9 @@ void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
         struct ctl_item *item = ctl_report_add(
             r, TOPIC_DONE, NULL, "The cluster serves keys and data, and has its majority.");
         item->is_last = true;
-        ctl_item_advise(item,
-                        "Shut down any enclave that you have stopped on chain, and give Prometheus "
-                        "the URLs of new nodes. Keep a copy of any backup that you have restored, "
-                        "and take a new one now.");
+        ctl_item_advise(
+            item, "%s Keep a copy of any backup that you have restored, and take a new one now.",
+            ctl_phrase(s, PHRASE_AFTER_RECOVERY));
         if (s->has_saved_files) {
             ctl_item_advise(
                 item,

@@ -16,7 +16,7 @@
 
 /* The topics on which each instance has its own verdict. */
 static const struct {
-    const char *detail;
+    const char *detail; /* Empty if detail_phrases has it. */
     const char *action;
     const char *command; /* NULL: the remedy is on the platform. */
 } remedies[TOPIC_COUNT] = {
@@ -24,9 +24,8 @@ static const struct {
                          "Keep all old enclaves running, and finish the takeover first.",
                          "recovery status" },
     [TOPIC_CHAIN_STALE] = { "These nodes' reads of the chain are overdue.",
-                            "Take a backup at once, and restart no node. Then fix the chain "
-                            "sources or Helios's servers. To upgrade or to stop dead instances "
-                            "meanwhile, add --ignore chain-stale.",
+                            "To upgrade or to stop dead instances meanwhile, add --ignore "
+                            "chain-stale.",
                             NULL },
     [TOPIC_ATTESTATION_FAILED] = { "These instances do not prove the enrolled code, or code that "
                                    "you accept.",
@@ -89,7 +88,7 @@ static const struct {
                              "repair.",
                              "Take a backup from each node, and replace the node that differs.",
                              NULL },
-    [TOPIC_ODYN_UNREACHABLE] = { "Odyn, the key service of these nodes' runtime, does not respond.",
+    [TOPIC_ODYN_UNREACHABLE] = { "",
                                  "Take a backup now. Start a replacement for each, and stop a node "
                                  "only once its replacement serves.",
                                  NULL },
@@ -107,7 +106,7 @@ static const struct {
                             NULL },
     [TOPIC_APPROVAL_OFF] = { "The build does not require approval of new code.",
                              "Consider `approval on` for the next version.", NULL },
-    [TOPIC_SOURCES_OFF] = { "These nodes read the chain through Helios.",
+    [TOPIC_SOURCES_OFF] = { "",
                             "Give the next version chain sources, with `novakmsctl cluster init "
                             "FILE --chain-sources A,B,C`.",
                             NULL },
@@ -122,6 +121,11 @@ static const struct {
                          "Unless an application needs it, set NODE_HTTP_API=false in the next "
                          "version.",
                          NULL },
+};
+
+static const enum ctl_phrase detail_phrases[TOPIC_COUNT] = {
+    [TOPIC_ODYN_UNREACHABLE] = PHRASE_KEY_SERVICE_DOWN,
+    [TOPIC_SOURCES_OFF] = PHRASE_NO_SOURCES,
 };
 
 /* The nodes withhold a rotation's transaction while a second version could obtain the new secret. */
@@ -186,12 +190,10 @@ const char *ctl_agreed_generation(const struct ctl_survey *s) {
 void ctl_advise_pin(struct ctl_item *item, const struct ctl_survey *s) {
     const char *hash = ctl_agreed_generation(s);
     if (hash != NULL) {
-        ctl_item_advise(
-            item,
-            "To pin the newest generation, the Dockerfile needs ARG NOVA_KMS_PINNED_GENERATION=%s "
-            "(it must be from a rotation that you ran, or generation 0's; custodians compare it "
-            "with their records).",
-            hash);
+        ctl_item_advise(item,
+                        "To pin the newest generation, %s=%s (%sit must be from a rotation that "
+                        "you ran, or generation 0's; custodians compare it with their records).",
+                        ctl_phrase(s, PHRASE_PIN_SETTING), hash, ctl_phrase(s, PHRASE_PIN_COMMAND));
         ctl_advise_rule(item, s);
     } else if (ctl_failing(s, TOPIC_ROTATION_OFF).count > 0) {
         ctl_item_advise(item,
@@ -209,9 +211,13 @@ bool ctl_check_verdicts(const struct ctl_survey *s, struct ctl_report *r, enum c
     if (failing.count == 0 || s->ignores[topic] || remedies[topic].detail == NULL) {
         return false;
     }
-    struct ctl_item *item = ctl_report_add(r, topic, &failing, "%s", remedies[topic].detail);
+    struct ctl_item *item = ctl_report_add(r, topic, &failing, "%s%s", remedies[topic].detail,
+                                           ctl_phrase(s, detail_phrases[topic]));
     if (topic == TOPIC_ROTATION) {
         advise_rotation(item, s, &s->at[ctl_set_first(&failing)]);
+    } else if (topic == TOPIC_CHAIN_STALE) {
+        ctl_item_advise(item, "Take a backup at once, and restart no node. Then fix the %s.",
+                        ctl_phrase(s, PHRASE_CHAIN_SERVERS));
     }
     ctl_item_advise(item, "%s", remedies[topic].action);
     if (remedies[topic].command != NULL) {
@@ -473,10 +479,10 @@ bool ctl_check_contract(const struct ctl_survey *s, struct ctl_report *r) {
         detail = "These nodes' KMSRegistry is not the app's dappContract.";
     }
     if (detail != NULL) {
-        ctl_item_advise(
-            ctl_report_add(r, TOPIC_CONTRACT, &foreign, "%s", detail),
-            "Compare the build's trust roots with the app's form on the platform, and with "
-            "KMSRegistry's kmsAppId() and novaAppRegistry().");
+        ctl_item_advise(ctl_report_add(r, TOPIC_CONTRACT, &foreign, "%s", detail),
+                        "Compare the build's trust roots with %s, and with KMSRegistry's "
+                        "kmsAppId() and novaAppRegistry().",
+                        ctl_phrase(s, PHRASE_APP_SETTINGS));
     } else if (s->wrong_entry != NULL) {
         ctl_item_advise(
             ctl_report_add(r, TOPIC_CONTRACT, NULL,
@@ -548,7 +554,7 @@ static void check_chain(const struct ctl_survey *s, struct ctl_report *r) {
                            s->is_owner_key ? "KMSRegistry" : "",
                            s->is_owner_key && s->is_app_owner_key ? ", and a single key owns " : "",
                            s->is_app_owner_key ? "the app" : ""),
-            "Use a multisig or a hardware wallet. The platform may own the app.");
+            "Use a multisig or a hardware wallet.%s", ctl_phrase(s, PHRASE_PLATFORM_MAY_OWN));
     }
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "novakmsctl/commands/doctor/report.h"
+#include "novakmsctl/commands/doctor/wording.h"
 
 /* ---- One function for each command ---- */
 
@@ -13,9 +14,6 @@ void ctl_check_new_cluster(const struct ctl_survey *s, struct ctl_report *r);
 /* These two add at least one item, and the first is the next step. */
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r);
 void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id);
-
-/* Translates a finished report for plain Nitro, if the registry is AppRegistry (wording.c). */
-void ctl_report_reword(const struct ctl_survey *s, struct ctl_report *r);
 
 /* ---- Which enclaves should be registered (check_candidates.c) ---- */
 

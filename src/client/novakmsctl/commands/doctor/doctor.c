@@ -187,7 +187,7 @@ static RC examine(struct run *run, struct status *why) {
         find_extra(run);
         ctl_plan_upgrade(s, &run->report, ctl_upgrade_version(o));
     }
-    ctl_report_reword(s, &run->report);
+    ctl_report_finish(s, &run->report);
     return OK;
 }
 

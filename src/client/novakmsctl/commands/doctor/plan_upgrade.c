@@ -20,7 +20,8 @@ static void refuse_version(const struct plan *p, const char *status) {
                                    "Version %" PRIu64 " is %s, so no instance of it can join.",
                                    p->version_id, status),
                     "Change something in its sources that changes the image, keep the current "
-                    "custodians, enroll the result, and upgrade to that version.");
+                    "custodians, %s, and upgrade to that version.",
+                    ctl_phrase(p->s, PHRASE_BUILD_RESULT));
 }
 
 /* A newer version without instances may be the next upgrade, so it stays unless the operator names it. */
@@ -77,7 +78,9 @@ static bool deprecate(const struct plan *p) {
         ctl_item_advise(item,
                         "Deprecate the other versions, so that no further instance of them gets "
                         "the secret. Each custodian removes them from their anchor, and withdraws "
-                        "any approval of them. Meanwhile, deploy the remaining new instances.");
+                        "any approval of them. %s the remaining new instances.",
+                        ctl_phrase(p->s, PHRASE_START_MEANWHILE));
+        item->starts_nodes = true;
         update_anchors(p, item);
     }
     return item != NULL;
@@ -109,9 +112,9 @@ static void deploy(const struct plan *p, unsigned count) {
         p->r, TOPIC_DEPLOY, NULL,
         "Version %" PRIu64 " has the measurement %s, and runs on %u of the serving nodes.",
         p->version_id, s->versions[p->version_id].measurement, p->upgraded.count);
-    ctl_item_advise(item,
-                    "On the platform, deploy %u instance%s of it. Leave the other nodes running.",
-                    count, count == 1 ? "" : "s");
+    ctl_item_advise(item, "%s %u instance%s of it. Leave the other nodes running.",
+                    ctl_phrase(p->s, PHRASE_START), count, count == 1 ? "" : "s");
+    item->starts_nodes = true;
     if (p->upgraded.count == 0 && p->version_id > ctl_main_version(s, IS_WORKING, 0)) {
         ctl_advise_pin(item, s); /* The operator may have skipped the step enroll. */
     }
@@ -181,7 +184,7 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
     ctl_item_advise(item, "%s",
                     running.count == 0 && p->s->registry.is_app_registry
                         ? "They are down."
-                        : "On the platform, shut down only the instances in this step's heading.");
+                        : ctl_phrase(p->s, PHRASE_SHUT_DOWN_LISTED));
     ctl_item_shut_down(item, p->s, &running);
     if (p->s->registry.is_app_registry && running.count > 0 &&
         span_has_prefix(span_str(p->s->at[ctl_set_first(&running)].release), SPAN_LIT("0.5."))) {
@@ -196,15 +199,15 @@ static void report_stop(const struct plan *p, const struct ctl_set *set) {
             "FILE HOST`. It proves that this version can pass on the secret and the data. The next "
             "transaction registers it, and includes the one below.");
     } else if (is_last && !wants_proof(p)) {
-        ctl_item_advise(item, "Then send the transactions, which stop all old instances on chain.");
+        ctl_item_advise(item, "%s", ctl_phrase(p->s, PHRASE_SEND_STOPS));
     } else {
-        ctl_item_advise(item,
-                        "Do not send the transactions below yet: the last batch includes them. "
-                        "Send them only if this step stays for several minutes.");
+        ctl_item_advise(item, "%s", ctl_phrase(p->s, PHRASE_DEFER_STOPS));
     }
     if (running.count == 0 && p->upgraded.count > 0 && missing > starting) {
-        ctl_item_advise(item, "Meanwhile, deploy %u more of version %" PRIu64 ".",
-                        missing - starting, p->version_id);
+        item->starts_nodes = true;
+        ctl_item_advise(item, "%s %u more of version %" PRIu64 ".",
+                        ctl_phrase(p->s, PHRASE_START_MEANWHILE), missing - starting,
+                        p->version_id);
     }
     (void)ctl_offer_stops(item, p->s, set);
 }
@@ -300,7 +303,8 @@ static bool check_new_nodes(const struct plan *p) {
     if (are_all_stale) {
         ctl_item_advise(ctl_report_add(p->r, TOPIC_WAIT, &stale,
                                        "These new nodes' reads of the chain are overdue."),
-                        "Leave all nodes running, and fix the chain sources or Helios's servers.");
+                        "Leave all nodes running, and fix the %s.",
+                        ctl_phrase(p->s, PHRASE_CHAIN_SERVERS));
     }
     return are_all_stale || (p->old.count > 0 && ctl_check_spare_source(p->s, p->r, &p->upgraded));
 }
@@ -384,7 +388,7 @@ static void finish(const struct plan *p) {
     struct ctl_item *item = ctl_report_add(p->r, TOPIC_DONE, NULL,
                                            "Every node runs version %" PRIu64 ".", p->version_id);
     item->is_last = true;
-    ctl_item_advise(item, "Give Prometheus the URLs of the new nodes.");
+    ctl_item_advise(item, "%s", ctl_phrase(p->s, PHRASE_AFTER_UPGRADE));
     if (ctl_failing(p->s, TOPIC_PIN).count > 0 && !p->s->ignores[TOPIC_PIN]) {
         ctl_item_advise(item, "This build does not pin the newest generation.");
     }
@@ -406,8 +410,8 @@ static void report_enroll(const struct plan *p) {
         p->r, TOPIC_ENROLL, NULL, "Version %" PRIu64 " is not enrolled; the newest is %zu.",
         p->version_id, p->s->version_count);
     ctl_advise_pin(item, p->s);
-    ctl_item_advise(item, "Then build and enroll the version on the platform, and send its "
-                          "commit to the custodians.");
+    ctl_item_advise(item, "%s", ctl_phrase(p->s, PHRASE_BUILD_AND_SEND));
+    item->starts_nodes = true;
 }
 
 /* Returns true if every silent instance is accounted for, so that its stop can join a registration. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "novakmsctl/commands/doctor/wording.h"
 
 #define BACKUP_KEY "--identity backup.key --permission permission"
 
@@ -84,8 +85,8 @@ struct ctl_line *ctl_item_mark_decision(struct ctl_item *item) {
 void ctl_item_accept_code(struct ctl_item *item, const struct ctl_survey *s, const char *command,
                           const char *options) {
     ctl_item_advise(item,
-                    "Each custodian reviews the code, and sets $MEASUREMENT to the value that "
-                    "tools/release/verify-image confirms against their own build.");
+                    "Each custodian reviews the code, and sets $MEASUREMENT to the value that %s.",
+                    ctl_phrase(s, PHRASE_VERIFICATION));
     const bool is_strict = ctl_select(s, IS_STRICT, 0).count > 0;
     if (is_strict) {
         ctl_item_advise(item, "$STRICT is the rule that the same verification prints.");

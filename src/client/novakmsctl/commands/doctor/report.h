@@ -53,6 +53,7 @@ struct ctl_item {
     size_t change_count;
     struct ctl_change changes[CTL_CHANGE_COUNT_MAX];
     bool needs_decision; /* The operator has to run the command again, with more options. */
+    bool starts_nodes;   /* The action asks for new nodes (wording.h). */
     bool is_last;        /* The procedure has succeeded. */
 };
 

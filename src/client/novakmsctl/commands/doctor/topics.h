@@ -43,7 +43,7 @@ enum ctl_level { CTL_CRITICAL, CTL_WARNING, CTL_ADVICE, CTL_UNCHECKED, CTL_PROCE
       "Once the first node stops, nobody can verify the master secret's origin.") \
     X(REGISTRY, "registry-not-genuine", CRITICAL, "deployment", \
       "Whoever controls these contracts may be able to take every application's keys.") \
-    X(UNREGISTERED, "unregistered", WARNING, "plain-nitro", "An enclave becomes a node only when it is registered.") \
+    X(UNREGISTERED, "unregistered", WARNING, "cluster", "An enclave becomes a node only when it is registered.") \
     X(UNREACHABLE, "instance-unreachable", WARNING, "runbooks/node-down", \
       "Clients and members keep trying to reach them, and the cluster may tolerate fewer failures.") \
     X(EXCLUDED, "instance-excluded", WARNING, "cluster", \
