@@ -262,6 +262,10 @@ def test_start_refuses_unsuitable_hosts_and_images(operator: Operator) -> None:
     assert (root / "etc/nitro_enclaves/allocator.yaml").read_text() == settings
     (root / "dev/nitro_enclaves").unlink()
     assert "with Nitro Enclaves enabled" in operator.enclaves("start", image, "small", status=1)
+    enabled = root / "etc/systemd/system/multi-user.target.wants"
+    enabled.mkdir()
+    (enabled / "nova-kms-app.service").touch()
+    assert "runs an application" in operator.enclaves("start", image, "small", status=1)
     (operator.folder / "alias").symlink_to(root)
     assert "the same host" in operator.enclaves("start", image, "small", "alias", status=1)
     assert "is not a host" in operator.enclaves("start", image, "--", "-oProxyCommand=x", status=1)

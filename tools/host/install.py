@@ -9,6 +9,7 @@ import shutil
 from slots import ROOT, SLOTS, STATE, Failure, Slot, is_active, run, say, sync_folder, write
 
 FILES = pathlib.Path(__file__).with_name("files")
+ENABLED = ROOT / "etc/systemd/system/multi-user.target.wants"
 PACKAGES = {"nitro-cli": "aws-nitro-enclaves-cli", "socat": "socat", "squid": "squid",
             "haproxy": "haproxy"}
 PROXY = "nova-kms-proxy.service"
@@ -62,7 +63,7 @@ def services(used: list[Slot]) -> None:
     run("systemctl", "enable", ALLOCATOR)
     run("systemctl", "enable", "--now", PROXY, *SHARED_RELAYS, CLIENTS, *RESTARTS,
         *(unit for slot in used for unit in slot.relays))
-    sync_folder(ROOT / "etc/systemd/system/multi-user.target.wants")
+    sync_folder(ENABLED)
     for slot in set(SLOTS) - set(used):
         close_ports(slot)
 

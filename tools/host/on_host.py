@@ -50,6 +50,9 @@ def wait_for_node(slot: Slot) -> None:
 
 def install_files() -> list[Slot]:
     """Returns the slots in use."""
+    if (install.ENABLED / "nova-kms-app.service").exists():
+        raise Failure("this host runs an application, and a node needs all reserved memory for its "
+                      "upgrades. Use another host, or run 'tools/host/application stop' first")
     install.programs("nitro-cli", "socat", "squid", "haproxy")
     install.units()
     return [slot for slot in SLOTS if not slot.is_free()]

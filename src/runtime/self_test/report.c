@@ -14,7 +14,6 @@
 
 #define WAIT_MS 30000
 #define CONNECT_PAUSE_MS 250
-#define WRITE_BYTES_MAX ((size_t)16 * 1024) /* As in the runtime's relay. */
 #define LINE_BYTES (STATUS_TEXT_BYTES + 128)
 
 static bool wait_for(int fd, short events) {
@@ -32,7 +31,7 @@ static void drop(int *fd) {
 static RC send_all(int fd, struct span rest) {
     while (rest.len > 0) {
         ENSURE(wait_for(fd, POLLOUT), TIMEOUT);
-        size_t len = rest.len < WRITE_BYTES_MAX ? rest.len : WRITE_BYTES_MAX;
+        size_t len = rest.len < VSOCK_WRITE_BYTES_MAX ? rest.len : VSOCK_WRITE_BYTES_MAX;
         ssize_t sent = send(fd, rest.ptr, len, MSG_NOSIGNAL);
         ENSURE(sent > 0, IO);
         rest = (struct span){ rest.ptr + sent, rest.len - (size_t)sent };

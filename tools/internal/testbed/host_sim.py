@@ -209,7 +209,7 @@ class Service:
             fail(f"Failed to stop {self.name}: Operation refused, unit {self.name} may be requested "
                  "by dependency only (it is configured to refuse manual start/stop).", 4)
         pid = self.state["pid"]
-        os.kill(pid if self.unit.get("KillMode") == ["process"] else -pid, signal.SIGTERM)
+        os.kill(pid if self.unit.get("KillMode") == ["process"] else -os.getpgid(pid), signal.SIGTERM)
         while self.is_active():
             time.sleep(0.01)
 
