@@ -45,6 +45,7 @@ OPTIONS = {
     "app suspend": SENDING,
     "app registrar": SENDING,
     "app key add": "app type per-user public",
+    "app key import": f"{NODES} app file address public-key password-file signer",
     "app key rotate": "app",
     "app key activate": "app version",
     "app key retire": "app version",

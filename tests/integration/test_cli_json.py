@@ -33,7 +33,7 @@ ARGUMENTS = {
     "anchor": f"add {'12' * 32} --registry 0x{'12' * 20} --kms-app-id 1",
     "app init": "--new", "app key add": "k --type age", "app key rotate": "k", "app key activate": "k",
     "app key retire": "k --version 1", "app show": "", "app pin": "", "app check": "",
-    "app key sync": "--like novakms.app",
+    "app key sync": "--like novakms.app", "app key import": ".import/k --file k --public-key p",
     "app create": f"--owner 0x{'12' * 20}", "app allow": "app.eif", "app grants": "", "app revoke": "1",
     "app delay": "1d", "app transfer": "none", "app serve": "2", "app suspend": "2",
     "app registrar": "none",
@@ -53,6 +53,7 @@ OFFLINE |= {"app show", "app key add", "app key rotate", "app key activate", "ap
 NEED_A_CHAIN = {"recovery check", "custodian sync",
                 "cluster init", "approve", "verify", "recovery give", "recovery resume"}
 NEED_A_CHAIN |= {"doctor", "upgrade", "recover"}  # test_doctor.py
+NEED_A_CHAIN |= {"app key import"}  # test_exit_devnet.py
 NEED_A_CHAIN |= {"app pin"}  # test_cli_app.py
 NEED_A_CHAIN |= {"app create", "app allow", "app grants", "app revoke", "app delay", "app transfer",
                  "app serve", "app suspend", "app registrar"}  # test_app_owner.py

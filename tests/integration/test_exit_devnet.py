@@ -15,7 +15,8 @@ from agent_process import Agent, platform_request
 from approvals import Custodians
 from aws_port import Port
 from harness import BUILD, Node
-from kits import NOT_FOUND, OTHER, USAGE, Kit, address_of, read_kit
+from key_files import ETHEREUM, KEY
+from kits import NOT_FOUND, OTHER, PERMISSION, USAGE, Kit, address_of, read_kit
 from scenario import Cluster, await_state, ctl, members, run
 from sdk_drivers import blocks
 from devnet_chain import KMS_APP_ID, NOBODY, PROGRAMS, cast
@@ -23,8 +24,9 @@ from devnet_enclave import ISOLATE
 
 KEYS = {"treasury": "secp256k1", "solana": "ed25519", "tokens": "p256", "inbox": "age",
         "hooks": "hmac-sha256", "users": "secp256k1 --per-user", "cards": "xaes-256-gcm --per-user",
-        "aws/secp256k1": "secp256k1 --per-user", "aws/xaes-256-gcm": "xaes-256-gcm --per-user"}
-PAIRS = "treasury", "solana", "tokens", "inbox", "users --user zoë"
+        "aws/secp256k1": "secp256k1 --per-user", "aws/xaes-256-gcm": "xaes-256-gcm --per-user",
+        ".export/users": "ed25519 --per-user"}
+PAIRS = "treasury", "solana", "tokens", "inbox", "users --user zoë", ".export/users --user ada"
 CONTEXT = {"table": "cards", "row": "7"}
 APP, OTHER_APP = 1001, 1002
 
@@ -71,6 +73,10 @@ class Life:
     def pin(self) -> None:
         self.ctl(f"app pin --cluster {self.net.dir}/kms.cluster --app-id {APP} {self.measurement}")
 
+    def import_key(self, version: int, code: int = 0) -> Any:
+        line = f"app key import .import/{version} --file - --address {ETHEREUM} --json"
+        return json.loads(self.ctl(line, stdin=KEY.hex(), code=code))
+
     def rotate(self) -> None:
         self.reach(f"rotate --yes --generation 1 {self.owner}", "state", "waiting")
         self.fetch_shares()
@@ -78,6 +84,7 @@ class Life:
         self.net.chain.confirm([self.net.chain.rpc("eth_sendTransaction", {
             "from": self.net.chain.sender, "to": transaction["to"], "data": transaction["data"]})])
         self.reach("rotate --status", "state", "idle")
+        assert "may have leaked" in self.import_key(2, PERMISSION)["error"]["message"]
         self.pin()
         for name in KEYS:
             self.ctl("app key rotate " + name)
@@ -85,6 +92,7 @@ class Life:
 
     def use(self, version: int) -> None:
         seen = self.seen[version] = {}
+        assert self.import_key(version)["changed"]
         with Agent(*self.app.split(), "--rpc-url", self.net.state["rpc_url"], "--aws-kms-port=0",
                    "--platform-port=0") as agent:
             port = Port(agent)
@@ -164,7 +172,7 @@ def test_the_runbook_leads_to_wallets_and_data(ended: Ended) -> None:
 def test_the_kit_has_nothing_of_the_other_application_and_nothing_deleted(ended: Ended) -> None:
     plain = read_kit(ended.kit.path, ended.kit.identity)[2]
     assert b"s3cret" in plain and not any(word in plain for word in (b"foreign", b"gone", b"deleted"))
-    assert {key["name"] for key in ended.kit.json()["keys"]} == set(KEYS)
+    assert {key["name"] for key in ended.kit.json()["keys"]} == {*KEYS, ".import/1", ".import/2"}
 
 
 @pytest.mark.parametrize("version", [1, 2])
@@ -174,6 +182,7 @@ def test_every_type_of_key(ended: Ended, version: int) -> None:
         secret = bytes.fromhex(kit.get(f"key {name} --form hex --version {version}"))
         assert seen[name]["generation"] == version - 1
         assert "0x" + child_keys.public_key(seen[name]["type"], secret).hex() == seen[name]["public_key"]
+    assert kit.get(f"key .import/{version}") == KEY.hex()
     letter = run("age", "-a", "-r", seen["inbox"]["address"], stdin="letter").stdout
     assert kit.get("decrypt inbox", stdin=letter) == "letter"
     assert kit.get("decrypt cards --user ada --associated-data row", stdin=seen["card"]) == "4111"

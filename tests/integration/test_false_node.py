@@ -3,6 +3,7 @@
 program's own table, so a new command fails here until it has a row in USES."""
 import importlib
 import json
+import re
 import shlex
 import struct
 import subprocess
@@ -12,6 +13,7 @@ import pytest
 from approvals import Intruder, connect
 from devnet_chain import KMS_APP_ID
 from harness import UNIMPLEMENTED, CallError, eventually, frame_pb, node_pb, program
+from key_files import ETHEREUM, KEY
 from test_approval import recovery_pb
 from users import User, small_world
 
@@ -40,6 +42,7 @@ USES = {
     "app init": ["--new --app {nonce}.app --cluster {cluster} --app-id {app_id}"],
     "app pin": ["="],
     "app check": ["="],
+    "app key import": [".import/{nonce} --app imports --file key.hex --address " + ETHEREUM],
     "key create": ["signer --type ed25519 --public {app}", "signer --type ed25519 --public {app_owner}"],
     "key rotate": ["spare {app}"],
     "key disable": ["spare --version 1 {app}"],
@@ -82,12 +85,14 @@ VERIFY_STATUS = {"omits": 5, "relays": 4, "alters": 4}  # Its purpose is to repo
 class FalseNode(Intruder):
     """`relays` passes on everything, including node 1's document. `omits` gives no document.
     `alters` proves its own code, and claims to collect shares for other custodians without approval.
-    `forges` reports another signer, and `strays` another master secret. `is old` lacks ProveSigner."""
+    `forges` reports another signer, and `strays` another master secret. `is old` lacks ProveSigner and
+    GetImportRecipient. `substitutes` responds to the latter with `statement`."""
+    statement = None
     conduct = "omits"
     received: frozenset[str] = frozenset()
 
     def _answer(self, tls, header, payload):
-        if self.conduct == "is old" and "ProveSigner" in str(header.request.method):
+        if self.conduct == "is old" and re.search("ProveSigner|GetImport", str(header.request.method)):
             out = frame_pb.FrameHeader()
             out.response.call_id, out.response.status = header.request.call_id, UNIMPLEMENTED
             head = out.SerializeToString()
@@ -101,6 +106,8 @@ class FalseNode(Intruder):
             self.received |= {name}
         if name == "GetAttestation" and self.conduct != "relays":
             return None if self.conduct == "omits" else super()._call(method, payload)
+        if self.conduct == "substitutes" and name == "GetImportRecipient":
+            return self.statement
         try:
             with connect(self.cluster, 1) as conn:
                 response = conn.call_raw(method.removeprefix("novakms.v1."), payload)
@@ -140,6 +147,8 @@ class Scene:
                              ("backup", "kms.backup {owner}"),
                              ("recovery fetch", "--out shares {custodian}")):
             self.run(command, use, [], code=0)
+        (self.user.home / "key.hex").write_text(KEY.hex())
+        (self.user.home / "imports").write_text((self.user.home / "novakms.app").read_text())
         (self.user.home / "batch.json").write_text('[{"path": "disk"}]')
         self.mac = self.run("mac", USES["mac"][0], [], code=0).stdout.strip()
         self.user.run("anchor", "add", world.measurement(1), "--anchor-dir", "anchored", code=None)
@@ -240,6 +249,21 @@ def test_a_false_signer_is_not_pinned(scene):
     assert forged in done.stdout and "only the registry vouches" in done.stderr
     false.conduct = "strays"
     assert "KMSRegistry names" in scene.run("app init", use, [false.node], code=4).stderr
+
+
+def test_a_key_is_encrypted_only_to_the_recipient_of_its_app(scene):
+    false, use, files = scene.false, USES["app key import"][0], scene.user.files()
+    with connect(scene.world.cluster, 1) as conn:
+        own, other = (conn.call("PublicKeyService/GetImportRecipient", app_id=n)
+                      for n in (1001, KMS_APP_ID))
+    false.conduct = "substitutes"
+    for false.statement in (other, type(own)(recipient=other.recipient, signature=own.signature),
+                            type(own)(recipient=own.recipient), type(own)()):
+        assert "has not signed" in scene.run("app key import", use, [false.node], code=4).stderr
+    assert scene.user.files() == files
+    false.conduct = "is old"
+    assert "to upgrade" in scene.run("app key import", use, [false.node], code=1).stderr
+    scene.run("app key import", use, [false.node, scene.world.cluster.node(1)], code=0)
 
 
 def test_a_node_that_cannot_prove_the_signer_is_reported(scene):

@@ -119,6 +119,7 @@ def test_the_application_reads_what_its_owner_stores(owned: App) -> None:
 
     done = owned.ctl("secret", "delete", "EMPTY", "PIPED", "NEVER")
     assert done.stdout.split() == ["deleted", "EMPTY", "deleted", "PIPED", "absent", "NEVER"]
+    assert owned.ctl("secret", "delete", "EMPTY", "NEVER").stdout.split()[::2] == ["absent", "absent"]
     with fails(NOT_FOUND, "has not set a secret PIPED"):
         read(owned.conn, "PIPED")
     page = owned.conn.call("KeyService/ListSecrets", limit=1)  # It starts after the deleted names.

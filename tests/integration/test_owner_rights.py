@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from harness import Node
+from key_files import ETHEREUM, KEY as RAW
 from owned_app import OwnedApp, owned_app
 from scenario import await_state, ctl, members
 from devnet_env import DEVELOPER
@@ -33,7 +34,9 @@ FOR_AN_APP = {
     "secret set": "NAME value --skip-attestation", "secret list": "", "secret delete": "NAME",
     "audit": "", "restore": "false.backup --yes", "permit": DEVELOPER + " --scope keys",
 }
-FOR_THE_FILE = {"app init": "--app new.app --new --app-id 2 --any-host", "app pin": "", "app check": ""}
+FOR_THE_FILE = {"app init": "--app new.app --new --app-id 2 --any-host", "app pin": "", "app check": "",
+                "app key import": f".import/k --app format-2 --address {ETHEREUM} "
+                                  f"--file - <<<{RAW.hex()}"}
 FOR_THE_CLUSTER = {"status", "nodes", "verify", "backup", "rotate", "anchor", "approve",
                    "recovery status", "recovery fetch", "recovery check", "recovery resume"}
 
@@ -247,7 +250,7 @@ def test_no_option_hides_the_registry(app: OwnedApp, laptop: str, command: str) 
 @pytest.mark.parametrize("name", FOR_THE_FILE)
 def test_a_false_node_neither_sets_nor_confirms_a_pin(app: OwnedApp, laptop: str, name: str) -> None:
     origin = f' --measurement "$MEASUREMENT" --origin {app.home}/kms.origin'
-    trust = "" if name == "app check" else origin
+    trust = "" if name in ("app check", "app key import") else origin
     app.owner(f"{name} {FOR_THE_FILE[name] or '--app format-2'}{trust}", PERMISSION, laptop)
 
 

@@ -32,7 +32,7 @@ struct cli_where {
       "a URL or HOST:PORT", \
       "The node, or a comma-separated list. Default: the nodes in --registry." }, \
     { "server-wallet", "0x...", "NOVAKMS_SERVER_WALLET", (nodes), cli_parse_text, CLI_WHERE(server_wallet), \
-      "0x and 40 hex digits", "Trust only nodes with this wallet (or comma-separated wallets)." }, \
+      "0x and 40 hex digits", "Trust nodes with these comma-separated wallets, besides any in a registry." }, \
     { "rpc-url", "URL", "NOVAKMS_RPC_URL", (nodes), cli_parse_text, CLI_WHERE(rpc_url), "a URL", \
       "Read the registry on chain, through this JSON-RPC server, or a comma-separated list." }, \
     { "registry", "0x...|FILE", "NOVAKMS_REGISTRY", (chain), cli_parse_text, CLI_WHERE(registry), \

@@ -12,6 +12,7 @@ static ProtobufCMessage *read_page(struct novakms *client, struct ctl_owner *own
     Novakms__V1__ListKeysRequest range = NOVAKMS__V1__LIST_KEYS_REQUEST__INIT;
     range.after = ctl_request_text(after);
     range.limit = PAGE_COUNT;
+    range.include_all = true;
     if (owner == NULL) {
         const struct client_raw raw = { .service = &novakms__v1__key_service__descriptor,
                                         .method = "ListKeys",

@@ -27,6 +27,7 @@ bool ctl_parse_delay(const char *text, void *field);
 #define CTL_DELAY_RULE "0, or a time with a unit of s, m, h or d, at most 30d"
 
 enum ctl_exit ctl_app_key_add(const struct ctl_options *o);
+enum ctl_exit ctl_app_key_import(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_rotate(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_activate(const struct ctl_options *o);
 enum ctl_exit ctl_app_key_retire(const struct ctl_options *o);

@@ -69,6 +69,11 @@ static void compare_key(struct check *c, const struct app_key *key, const struct
     if (conflict != 0 && key->note.is_kept) {
         ctl_warn("warning: the file keeps %s, although the cluster's record has another key.",
                  key->name);
+    } else if (conflict != 0 && named_key_is_imported(span_str(key->name))) {
+        add_problem(c, NULL,
+                    "the cluster knows %s with another type or generation. " APP_KEEP_ADVICE
+                    "import the key under another name.",
+                    key->name, key->name);
     } else if (conflict != 0) {
         add_problem(c, &corrected,
                     "version %" PRIu32
@@ -88,9 +93,11 @@ static void compare_key(struct check *c, const struct app_key *key, const struct
     }
     if (key->current_version != 0 && key->current_version <= record->retired_version) {
         add_problem(c, NULL,
-                    "the current version %" PRIu32 " of %s is disabled in the cluster. Activate a "
-                    "later version, or have the owner run `novakmsctl key enable`.",
-                    key->current_version, key->name);
+                    "the current version %" PRIu32 " of %s is disabled in the cluster. %s, "
+                    "or have the owner run `novakmsctl key enable`.",
+                    key->current_version, key->name,
+                    named_key_is_imported(span_str(key->name)) ? "Retire it"
+                                                               : "Activate a later version");
     }
 }
 
@@ -104,7 +111,8 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
     }
     const struct app_key *key = app_file_find(&c->doc.file, span_str(record.name));
     c->matched_count += key != NULL ? 1 : 0;
-    if (key != NULL && app_key_replaces(key, &record, info)) {
+    const bool is_imported = named_key_is_imported(span_str(record.name));
+    if (key != NULL && !is_imported && app_key_replaces(key, &record, info)) {
         record.is_per_user = key->is_per_user;
         add_problem(
             c, &record,
@@ -115,6 +123,13 @@ static enum ctl_exit compare_record(void *ctx, const Novakms__V1__KeyInfo *info)
             key->name, key->name, key->line);
     } else if (key != NULL) {
         compare_key(c, key, &record);
+    } else if (record.current_version != 0 && is_imported) {
+        add_problem(
+            c, NULL,
+            "the cluster has used a key %s, which the file lacks. Only an application file holds "
+            "an imported key, so restore its line from an earlier file, or disable it with "
+            "`novakmsctl key disable` if it is unused.",
+            record.name);
     } else if (record.current_version != 0) {
         add_problem(
             c, &record,
@@ -380,8 +395,7 @@ static enum ctl_exit compare_model(const struct ctl_options *o, struct check *c)
     const enum ctl_exit code = ctl_like_read(o, &model);
     for (size_t i = 0; code == CTL_DONE && i < model.key_count; i++) {
         const struct app_key *key = &model.keys[i];
-        const char *difference =
-            ctl_like_difference(app_file_find(&c->doc.file, span_str(key->name)), key);
+        const char *difference = ctl_like_difference(&c->doc.file, key);
         if (difference != NULL) {
             add_problem(c, NULL, "the other file's key %s %s.", key->name, difference);
         }

@@ -76,6 +76,12 @@ static enum ctl_exit run(const struct ctl_options *o, enum ctl_exit (*change)(st
     return CTL_DONE;
 }
 
+static const char *version_advice(const struct app_key *key) {
+    return named_key_is_imported(span_str(key->name))
+               ? "an imported key gets no other"
+               : "`novakmsctl app key rotate` adds a version";
+}
+
 /* Returns false after an error message, unless the file has the key, and the version of --version. */
 static bool is_declared(const struct edit *e) {
     char range[CTL_RANGE_TEXT_BYTES];
@@ -85,8 +91,8 @@ static bool is_declared(const struct edit *e) {
         return false;
     }
     if (e->o->keys.key_version > e->key->newest_version) {
-        ctl_complain("%s has only %s; `novakmsctl app key rotate` adds a version.", e->key->name,
-                     ctl_range_text(1, e->key->newest_version, range));
+        ctl_complain("%s has only %s; %s.", e->key->name,
+                     ctl_range_text(1, e->key->newest_version, range), version_advice(e->key));
         return false;
     }
     return true;
@@ -110,6 +116,10 @@ static enum ctl_exit add(struct edit *e) {
     if (e->key == NULL) {
         text_copy(e->o->operands[0], key.name, sizeof(key.name));
         ASSERT(app_key_add_version(&key, file->signer_generation).err == E_OK);
+        if (app_key_problem(&key) != NULL) {
+            ctl_complain("%s.", app_key_problem(&key));
+            return CTL_USAGE;
+        }
         ctl_document_date(file, &key);
         return ctl_document_add(&e->doc, &key);
     }
@@ -133,6 +143,10 @@ static void tell_added(const struct edit *e) {
            named_key_type_name((enum named_key_type)e->o->keys.key_type),
            e->o->app.is_per_user ? ", one for each user" : "",
            e->o->keys.is_public ? ", public" : "");
+    if (named_key_is_exportable(span_str(e->o->operands[0]))) {
+        printf("It is exportable: whoever once controls the application can copy it, for all\n"
+               "present and future users and versions of this generation.\n");
+    }
     printf("Next: commit the file. The agent creates the key when it starts with this file.\n");
 }
 
@@ -145,6 +159,13 @@ enum ctl_exit ctl_app_key_add(const struct ctl_options *o) {
 static enum ctl_exit rotate(struct edit *e) {
     if (!is_declared(e)) {
         return CTL_NOT_FOUND;
+    }
+    if (named_key_is_imported(span_str(e->key->name))) {
+        ctl_complain(
+            "an imported key has only one version. Add a new key, move the funds and rights "
+            "to it, and then retire version 1 of %s.",
+            e->key->name);
+        return CTL_OTHER;
     }
     if (app_key_add_version(e->key, e->doc.file.signer_generation).err != E_OK) {
         ctl_complain("a key has at most %u versions; add a key with another name.",
@@ -203,9 +224,8 @@ static enum ctl_exit activate(struct edit *e) {
     const uint32_t given = e->o->keys.key_version;
     const uint32_t version = given != 0 ? given : e->key->newest_version;
     if (version <= e->key->retired_version) {
-        ctl_complain("version %" PRIu32
-                     " of %s is retired; `novakmsctl app key rotate` adds a version.",
-                     version, e->key->name);
+        ctl_complain("version %" PRIu32 " of %s is retired; %s.", version, e->key->name,
+                     version_advice(e->key));
         return CTL_OTHER;
     }
     if (app_key_generation(e->key, version) < e->doc.file.signer_generation) {
@@ -264,7 +284,9 @@ static enum ctl_exit retire(struct edit *e) {
     if (version <= e->key->retired_version) {
         return CTL_DONE;
     }
-    if (version >= e->key->current_version) {
+    if (named_key_is_imported(span_str(e->key->name))) {
+        e->key->current_version = 0; /* The encrypted key stays, because it may be the only copy. */
+    } else if (version >= e->key->current_version) {
         ctl_complain("that would retire version %" PRIu32 " of %s, which is current. First make a "
                      "later version current, with `novakmsctl app key rotate` and `activate`.",
                      e->key->current_version, e->key->name);

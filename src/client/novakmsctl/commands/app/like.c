@@ -9,6 +9,8 @@
 #include "novakmsctl/commands/app/show.h"
 #include "novakmsctl/common/output.h"
 
+#define IMPORT_ADVICE "give this deployment its own key with `novakmsctl app key import`"
+
 enum ctl_exit ctl_like_read(const struct ctl_options *o, struct app_file *out) {
     struct status why = { 0 };
     if (app_file_read(o->app.like, out, &why).err != E_OK) {
@@ -23,7 +25,11 @@ static bool is_same_kind(const struct app_key *key, const struct app_key *model)
            key->is_per_user == model->is_per_user;
 }
 
-const char *ctl_like_difference(const struct app_key *key, const struct app_key *model) {
+const char *ctl_like_difference(const struct app_file *file, const struct app_key *model) {
+    const struct app_key *key = app_file_find(file, span_str(model->name));
+    if (key == NULL && named_key_is_imported(span_str(model->name))) {
+        return file->is_bound && model->current_version != 0 ? "is missing; " IMPORT_ADVICE : NULL;
+    }
     if (key != NULL && !is_same_kind(key, model)) {
         return "differs in its type, or in being per-user or public, and a key never changes";
     }
@@ -36,6 +42,12 @@ const char *ctl_like_difference(const struct app_key *key, const struct app_key 
 static enum ctl_exit copy_key(struct ctl_document *doc, const struct app_key *model) {
     struct app_file *file = &doc->file;
     const struct app_key *found = app_file_find(file, span_str(model->name));
+    if (found == NULL && named_key_is_imported(span_str(model->name))) {
+        if (model->current_version != 0) {
+            ctl_warn("warning: %s is not copied; " IMPORT_ADVICE ".", model->name);
+        }
+        return CTL_DONE;
+    }
     if (found == NULL) {
         struct app_key added = *model;
         added.has_generations = file->is_bound;
@@ -47,7 +59,7 @@ static enum ctl_exit copy_key(struct ctl_document *doc, const struct app_key *mo
     }
     struct app_key *key = &file->keys[found - file->keys];
     if (!is_same_kind(key, model)) {
-        ctl_complain("%s %s.", key->name, ctl_like_difference(key, model));
+        ctl_complain("%s %s.", key->name, ctl_like_difference(file, model));
         return CTL_OTHER;
     }
     while (key->newest_version < model->newest_version) {
@@ -87,6 +99,9 @@ enum ctl_exit ctl_like_copy(const struct ctl_options *o, struct ctl_document *do
 /* These steps change addresses, or strand funds, so each deployment takes them in its own time. */
 static void tell_steps(const struct ctl_document *doc, const struct app_key *model) {
     const struct app_key *key = app_file_find(&doc->file, span_str(model->name));
+    if (key == NULL) {
+        return;
+    }
     if (key->current_version != 0 && key->current_version < model->current_version) {
         printf("To follow the other file, once every running image has the version:\n  ");
         ctl_app_put_command(stdout, doc, "key activate %s --version %" PRIu32, key->name,

@@ -14,6 +14,7 @@
 struct header {
     uint64_t app_id;
     uint64_t key_count;
+    size_t imported_count; /* Keys that were left out. */
 };
 
 static bool read_count(struct span value, void *field) {
@@ -26,11 +27,20 @@ static const struct env_setting rows[] = {
 };
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
 
-static RC take_key(const struct env_entry *entry, struct ctl_document *doc, struct status *why) {
+static RC take_key(const struct env_entry *entry, struct header *header, struct ctl_document *doc,
+                   struct status *why) {
     struct app_key key;
     if (app_key_parse(entry->value, &key, why).err != E_OK) {
         status_lead(why, "line %zu: ", entry->line);
         return ERR(MALFORMED);
+    }
+    if (named_key_is_imported(span_str(key.name))) {
+        ctl_warn(
+            "warning: %s is left out, because the cluster does not hold an imported key. Copy its "
+            "line and note from the former application file.",
+            key.name);
+        header->imported_count++;
+        return OK;
     }
     if (!key.has_generations || app_file_find(&doc->file, span_str(key.name)) != NULL) {
         return FAIL(why, MALFORMED, "line %zu %s", entry->line,
@@ -55,7 +65,7 @@ static RC read_entries(struct env_file *text, struct header *header, struct ctl_
             break;
         }
         TRY(rc);
-        rc = text_is(entry.name, "key") ? take_key(&entry, doc, why)
+        rc = text_is(entry.name, "key") ? take_key(&entry, header, doc, why)
                                         : env_settings_set(&settings, &entry, why);
         if (rc.err == E_NOT_FOUND) {
             return FAIL(why, MALFORMED, "line %zu has an unknown name", entry.line);
@@ -63,9 +73,10 @@ static RC read_entries(struct env_file *text, struct header *header, struct ctl_
         TRY(rc);
     }
     TRY(env_settings_require(&settings, ROW_COUNT, why));
-    if (header->key_count != doc->file.key_count) {
+    const size_t count = doc->file.key_count + header->imported_count;
+    if (header->key_count != count) {
         return FAIL(why, MALFORMED, "key_count is %" PRIu64 ", but the number of keys is %zu",
-                    header->key_count, doc->file.key_count);
+                    header->key_count, count);
     }
     return OK;
 }

@@ -26,6 +26,8 @@ struct ctl_app_options {
     const char *like;
     const char
         *current[CTL_APP_CURRENT_COUNT_MAX]; /* Lists of NAME=VERSION. Unused ones are NULL. */
+    const char *address;
+    const char *public_key; /* A file. */
     bool is_per_user;
     bool is_strict;
     uint64_t reviewed_number;

@@ -77,7 +77,8 @@ static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newes
     for (size_t i = 0; i < doc->file.key_count; i++) {
         const struct app_key *key = &doc->file.keys[i];
         const uint32_t last = ctl_plan_last_old_version(key, newest);
-        if (last == 0 || (step == STEP_ROTATE && last < key->newest_version) ||
+        const bool is_imported = named_key_is_imported(span_str(key->name));
+        if (last == 0 || is_imported || (step == STEP_ROTATE && last < key->newest_version) ||
             (step == STEP_ACTIVATE && last < key->current_version)) {
             continue;
         }
@@ -96,6 +97,23 @@ static bool write_step(FILE *out, const struct ctl_document *doc, uint32_t newes
         (void)fputc('\n', out);
     }
     return has_any;
+}
+
+/* The command is a comment, because no step above gives the application a key to use instead. */
+static void write_imports(FILE *out, const struct ctl_document *doc, uint32_t newest) {
+    for (size_t i = 0; i < doc->file.key_count; i++) {
+        const struct app_key *key = &doc->file.keys[i];
+        if (named_key_is_imported(span_str(key->name)) &&
+            ctl_plan_last_old_version(key, newest) != 0) {
+            (void)fprintf(
+                out,
+                "# No rotation or second import protects %s: the retired generation opens it.\n"
+                "# If that has leaked, move the funds and rights to a new key, and then run:\n#   ",
+                key->name);
+            ctl_app_put_command(out, doc, "key retire %s --version 1", key->name);
+            (void)fputc('\n', out);
+        }
+    }
 }
 
 static bool has_mac_key(const struct app_file *file) {
@@ -130,4 +148,5 @@ void ctl_plan_write(FILE *out, const struct ctl_options *o, const struct ctl_doc
                   "rewrapped:\n")) {
         (void)fputs(deploy, out);
     }
+    write_imports(out, doc, newest);
 }

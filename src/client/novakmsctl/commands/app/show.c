@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
+#include "libnovakms/api/address.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/common/key_records.h"
 #include "novakmsctl/common/output.h"
@@ -16,6 +17,17 @@ const char *ctl_range_text(uint32_t first, uint32_t last, char text[static CTL_R
     } else {
         (void)snprintf(text, CTL_RANGE_TEXT_BYTES, "versions %" PRIu32 " to %" PRIu32, first, last);
     }
+    return text;
+}
+
+const char *ctl_imported_text(const struct app_key *key,
+                              char text[static CTL_IMPORTED_TEXT_BYTES]) {
+    struct public_key_texts texts = { 0 };
+    if (client_key_format(key->type, app_key_public(key), &texts).err != E_OK ||
+        texts.address[0] == '\0') {
+        return ctl_hex_text(app_key_public(key), text);
+    }
+    text_copy(texts.address, text, CTL_IMPORTED_TEXT_BYTES);
     return text;
 }
 
@@ -45,12 +57,16 @@ static const char *kdf_name(const struct app_file *file) {
 /* ---- JSON ---- */
 
 static json_t *key_json(const struct app_key *key) {
+    char texts[2][CTL_IMPORTED_TEXT_BYTES];
+    const bool is_imported = key->wrapped.len > 0;
     return json_pack(
-        "{s:s,s:s,s:b,s:b,s:I,s:o,s:I,s:o}", "name", key->name, "type",
+        "{s:s,s:s,s:b,s:b,s:I,s:o,s:I,s:o,s:s*,s:s*}", "name", key->name, "type",
         named_key_type_name(key->type), "is_per_user", (int)key->is_per_user, "is_public",
         (int)key->is_public, "newest_version", (json_int_t)key->newest_version, "current_version",
         key->current_version == 0 ? json_null() : json_integer(key->current_version),
-        "retired_version", (json_int_t)key->retired_version, "versions", ctl_json_versions(key));
+        "retired_version", (json_int_t)key->retired_version, "versions", ctl_json_versions(key),
+        "public_key", is_imported ? ctl_hex_text(app_key_public(key), texts[0]) : NULL, "address",
+        is_imported && key->type != NAMED_KEY_P256 ? ctl_imported_text(key, texts[1]) : NULL);
 }
 
 static json_t *cluster_json(const struct app_file *file) {
@@ -120,6 +136,10 @@ static void print_key(const struct app_file *file, const struct app_key *key) {
     char range[CTL_RANGE_TEXT_BYTES];
     printf("key          %s: %s%s%s\n", key->name, named_key_type_name(key->type),
            key->is_per_user ? ", per user" : "", key->is_public ? ", public" : "");
+    if (key->wrapped.len > 0) {
+        char text[CTL_IMPORTED_TEXT_BYTES];
+        printf("               %s\n", ctl_imported_text(key, text));
+    }
     for (uint32_t first = 1, last = 1; last <= key->newest_version; last++) {
         const uint32_t generation = app_key_generation(key, first);
         if (last < key->newest_version && app_key_generation(key, last + 1) == generation &&

@@ -4,12 +4,16 @@
 
 #include <jansson.h>
 
+#include "base/hex.h"
 #include "novakmsctl/commands/app/document.h"
 
 #define CTL_RANGE_TEXT_BYTES 40
+#define CTL_IMPORTED_TEXT_BYTES (2 + HEX_TEXT_BYTES(NAMED_KEY_PUBLIC_BYTES_MAX))
 
 /* Returns "version 1" or "versions 1 to 3", in text. */
 const char *ctl_range_text(uint32_t first, uint32_t last, char text[static CTL_RANGE_TEXT_BYTES]);
+/* Returns an imported key's address, or for P-256 its public key, in text. */
+const char *ctl_imported_text(const struct app_key *key, char text[static CTL_IMPORTED_TEXT_BYTES]);
 /* Writes " --NAME VALUE", quoted for a shell. Writes nothing if the value is NULL. */
 void ctl_app_put_option(FILE *out, const char *name, const char *value);
 /* Writes "novakmsctl app ", the formatted words, and --app unless the file is the default and unbound. No line end. */

@@ -338,6 +338,7 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
     }
     const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
     signers->is_strict = view != NULL && view->strict != NULL && !ctl_trust_is_chosen(o->trust);
+    signers->has_later_entry = chain.generations.latest.count > signers->newest;
     signers->is_forked =
         code == CTL_DONE && ctl_signers_is_forked(&chain.generations.latest,
                                                   chain.cluster.secret_hash, signers->newest);

@@ -15,7 +15,8 @@ struct ctl_signers {
     /* The chain has a descendant of the master secret that the nodes' generation does not descend from. Whoever knows
      * a retired generation can make a genuine node use one of their own, so the nodes cannot say which is real. */
     bool is_forked;
-    bool is_strict;   /* By their own, unverified claim. It changes only the advice. */
+    bool has_later_entry; /* On chain, of any parent. False if a verified strict rule ignores it. */
+    bool is_strict;       /* By their own, unverified claim. It changes only the advice. */
     bool is_detached; /* By the chain, their generation does not descend from the master secret. */
     bool is_for_app_registry; /* By the nodes' own build. */
     bool is_on_chain;         /* False for development nodes, which have no chain. */

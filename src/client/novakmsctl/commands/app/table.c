@@ -5,6 +5,7 @@
 #include "crypto/named_key_id.h"
 #include "novakmsctl/commands/app/app.h"
 #include "novakmsctl/commands/app/document.h"
+#include "novakmsctl/commands/app/key_file.h"
 #include "novakmsctl/commands/audit/audit.h"
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/common/shared_options.h"
@@ -55,6 +56,10 @@ static const struct cli_option options[] = {
       "With --from: the version of a key that the application uses. Repeatable." },
     { "per-user", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_per_user), "",
       "Give each user their own key, and refuse calls that name no user." },
+    { "address", "ADDRESS", NULL, 0, cli_parse_text, CTL_FIELD(app.address), "an address",
+      "The key's Ethereum or Solana address, from your own records." },
+    { "public-key", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(app.public_key), "a file",
+      "In place of --address: a file with the public key, in PEM or hex." },
     { "strict", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(app.is_strict), "",
       "Also fail while a key has a version of a retired generation, except for a wallet's former "
       "versions. Use it after a leak. On AppRegistry, also fail for a loss of data." },
@@ -157,7 +162,34 @@ static const char *check_name(const struct ctl_options *o) {
                : "a key's name must have " NAMED_KEY_NAME_RULE ".";
 }
 
+static bool is_input(const char *path) {
+    return path != NULL && span_equal(text_path(path), SPAN_LIT("-"));
+}
+
+static const char *check_import(const struct ctl_options *o) {
+    if (!named_key_is_imported(span_str(o->operands[0]))) {
+        return "an imported key's name starts with .import/, as in .import/treasury.";
+    }
+    if (o->file == NULL) {
+        return "app key import needs --file FILE with the private key (- is standard input).";
+    }
+    if (ctl_is_private_key(text_setting(o->file))) {
+        return "--file takes a path, not the key itself. Remove the key from the shell's history.";
+    }
+    if ((o->app.address == NULL) == (o->app.public_key == NULL)) {
+        return "app key import needs either --address ADDRESS or --public-key FILE, to check that "
+               "it has read the right key.";
+    }
+    if (is_input(o->file) + is_input(o->exit.password_file) + is_input(o->app.public_key) > 1) {
+        return "only one of --file, --password-file and --public-key can be standard input.";
+    }
+    return check_name(o) != NULL ? check_name(o) : check_server(o);
+}
+
 static const char *check_add(const struct ctl_options *o) {
+    if (named_key_is_imported(span_str(o->operands[0]))) {
+        return "a name that starts with .import/ is for `novakmsctl app key import`.";
+    }
     if (o->keys.key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
         return "app key add needs --type " NAMED_KEY_TYPE_NAMES ".";
     }
@@ -284,6 +316,20 @@ static const struct ctl_option_use add_options[] = {
     { .name = "type", .choices = "xaes-256-gcm secp256k1 ed25519 p256 age hmac-sha256" },
     { .name = "per-user" },
     { .name = "public" },
+    { .name = "app" },
+    { 0 },
+};
+
+static const struct ctl_option_use import_options[] = {
+    { .name = "file",
+      .help =
+          "The private key: hex, PEM, an Ethereum keystore or a Solana key (- is standard input).",
+      .instead_of_repeating = "run it once for each key" },
+    { .name = "address", .instead_of_repeating = "run it once for each key" },
+    { .name = "public-key" },
+    { .name = "password-file", .help = "A keystore's password. Default: ask on the terminal." },
+    { .name = "signer",
+      .help = "If the chain has unused generations: the newest real signer, from the custodians." },
     { .name = "app" },
     { 0 },
 };
@@ -482,11 +528,29 @@ static const struct ctl_command key_commands[] = {
         .operand_max = 1,
         .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
         .help = "Add a key to the file. The agent creates it.",
+        .details = "The application can export the key only if NAME starts with .export/.",
         .example = "app key add users --type secp256k1 --per-user",
         .options = add_options,
         .check = check_add,
         .is_about_named_key = true,
         .run = ctl_app_key_add,
+    },
+    {
+        .name = "app key import",
+        .operands = "NAME --file FILE",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
+        .help = "Encrypt an existing private key to the cluster, and add it to the file.",
+        .details = "NAME starts with .import/. The command needs --address or --public-key, and "
+                   "reads the chain. The application can sign with the key, but cannot read it.",
+        .example = "app key import .import/treasury --file key.json --address \"$ADDRESS\"",
+        .options = import_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .check = check_import,
+        .has_secret_operand = true,
+        .is_about_named_key = true,
+        .run = ctl_app_key_import,
     },
     {
         .name = "app key rotate",
@@ -554,5 +618,5 @@ const struct ctl_group ctl_app_key_group = {
     .commands = key_commands,
     .command_count = sizeof(key_commands) / sizeof(key_commands[0]),
     .start = "app key ",
-    .help = "Commands for the keys in the application file. They call no node.",
+    .help = "Commands for the keys in the application file. Only import calls a node.",
 };

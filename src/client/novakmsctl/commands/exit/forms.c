@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
+#include "formats/private_key.h"
 #include "libnovakms/api/address.h"
 #include "novakmsctl/commands/recovery/key.h"
 
@@ -19,8 +20,6 @@
 #define SCRYPT_N 262144u
 #define SCRYPT_R 8u
 #define KEY_BYTES ((size_t)KDF_NAMED_KEY_BYTES)
-#define PEM_LINE_BYTES ((size_t)48)
-#define DER_BYTES_MAX (3 * PEM_LINE_BYTES)
 
 void exit_key_close(struct exit_key *key) {
     secret_wipe(key, sizeof(*key));
@@ -92,8 +91,7 @@ static RC write_keystore(const struct exit_password *password, struct exit_key *
 /* ---- The other forms ---- */
 
 struct scratch {
-    uint8_t bytes[DER_BYTES_MAX];
-    char text[BASE64_TEXT_BYTES(PEM_LINE_BYTES)];
+    uint8_t bytes[KEY_BYTES + 2 + (size_t)2 * SHA256_BYTES];
 };
 
 static void scratch_close(struct scratch *scratch) {
@@ -111,50 +109,6 @@ static RC write_wif(bool is_mainnet, struct exit_key *key) {
     TRY(sha256((struct span){ first_hash, SHA256_BYTES }, s.bytes + len));
     client_write_base58((struct span){ s.bytes, len + 4 }, key->text);
     return OK;
-}
-
-static RC write_solana(struct span pair, struct writer *w) {
-    AUTO(scratch_close) struct scratch s = { 0 };
-    for (size_t i = 0; i < pair.len; i++) {
-        (void)snprintf(s.text, sizeof(s.text), "%c%u", i == 0 ? '[' : ',', (unsigned)pair.ptr[i]);
-        TRY(write_span(w, span_str(s.text)));
-    }
-    return write_u8(w, ']');
-}
-
-/* PKCS #8 (RFC 5915, RFC 8410). Some libraries need an EC key's optional public key. */
-static RC write_der(const struct exit_key *key, struct writer *der) {
-    static const char *const prefixes[NAMED_KEY_HMAC_SHA256 + 1] = {
-        [NAMED_KEY_SECP256K1] =
-            "308184020100301006072a8648ce3d020106052b8104000a046d306b0201010420",
-        [NAMED_KEY_ED25519] = "302e020100300506032b657004220420",
-        [NAMED_KEY_P256] =
-            "308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420",
-    };
-    const char *why = "";
-    ENSURE(prefixes[key->named.type] != NULL, INVALID);
-    TRY(text_read_hex(span_str(prefixes[key->named.type]), der, &why));
-    TRY(write_span(der, (struct span){ key->bytes, KEY_BYTES }));
-    if (key->named.type == NAMED_KEY_ED25519) {
-        return OK;
-    }
-    TRY(write_span(der, SPAN_LIT("\xa1\x44\x03\x42\x00")));
-    return write_span(der, named_key_public(&key->named));
-}
-
-static RC write_pem(const struct exit_key *key, struct writer *w) {
-    AUTO(scratch_close) struct scratch s = { 0 };
-    struct writer der = { s.bytes, 0, sizeof(s.bytes) };
-    TRY(write_der(key, &der));
-    TRY(write_span(w, SPAN_LIT("-----BEGIN PRIVATE KEY-----\n")));
-    for (size_t at = 0; at < der.len; at += PEM_LINE_BYTES) {
-        const size_t left = der.len - at;
-        base64_encode((struct span){ der.ptr + at, left < PEM_LINE_BYTES ? left : PEM_LINE_BYTES },
-                      s.text);
-        TRY(write_span(w, span_str(s.text)));
-        TRY(write_u8(w, '\n'));
-    }
-    return write_span(w, SPAN_LIT("-----END PRIVATE KEY-----"));
 }
 
 static RC write_age(struct exit_key *key) {
@@ -184,13 +138,13 @@ static RC write_form(const struct ctl_options *o, const struct exit_password *pa
         ENSURE(type == NAMED_KEY_SECP256K1, INVALID);
         return write_wif(o->keys.network.id == NOVAKMS_BITCOIN_MAINNET, key);
     case EXIT_FORM_SOLANA:
-        return type == NAMED_KEY_ED25519 ? write_solana(pair, &w) : ERR(INVALID);
+        return type == NAMED_KEY_ED25519 ? private_key_write_solana(&key->named, &w) : ERR(INVALID);
     case EXIT_FORM_BASE58:
         ENSURE(type == NAMED_KEY_ED25519, INVALID);
         client_write_base58(pair, key->text);
         break;
     case EXIT_FORM_PEM:
-        return write_pem(key, &w);
+        return private_key_write_pem(&key->named, &w);
     case EXIT_FORM_AGE:
         return type == NAMED_KEY_AGE ? write_age(key) : ERR(INVALID);
     }

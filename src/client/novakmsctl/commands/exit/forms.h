@@ -10,7 +10,7 @@
 
 /* Key material. */
 struct exit_key {
-    struct named_key named; /* Of a stored wallet, only the type and the public key are set. */
+    struct named_key named;
     uint8_t bytes[KDF_NAMED_KEY_BYTES];
     char text[EXIT_KEY_TEXT_BYTES]; /* Set by exit_key_format. No final newline. */
 };

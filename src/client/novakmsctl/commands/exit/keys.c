@@ -243,13 +243,11 @@ enum ctl_exit exit_item_key(struct exit_opened *x) {
 /* As on a node, the private key decides the address, and the stored address is ignored. The agent also
  * signs with a key in hex. */
 static bool read_wallet(struct span value, struct exit_key *key) {
-    key->named.type = NAMED_KEY_SECP256K1;
     const struct rc rc = value.len == sizeof(key->bytes)
                              ? span_copy(value, key->bytes, sizeof(key->bytes))
                              : hex_decode(text_trim(value), key->bytes, sizeof(key->bytes));
-    return rc.err == E_OK && eth_point_of_key(&(struct secret){ key->bytes, sizeof(key->bytes) },
-                                              key->named.public_key)
-                                     .err == E_OK;
+    return rc.err == E_OK &&
+           named_key_from_bytes(NAMED_KEY_SECP256K1, key->bytes, &key->named).err == E_OK;
 }
 
 enum ctl_exit exit_item_wallet(struct exit_opened *x) {
@@ -295,7 +293,12 @@ static enum ctl_exit list_version(struct exit_opened *x, struct named_key_id id,
     }
     id.type = source->type;
     id.generation = source->generation;
-    if (!is_missing && !s->is_per_user) {
+    const char *fault =
+        !is_missing && named_key_is_imported(id.name) ? exit_unwrap(x, &id, &key) : NULL;
+    if (fault != NULL) {
+        ctl_warn("warning: %.*s cannot be opened: %s.", (int)id.name.len, (const char *)id.name.ptr,
+                 fault);
+    } else if (!is_missing && !s->is_per_user) {
         CTL_TRY(exit_derive(x, &id, &key));
         CTL_TRY(describe(x->o, &key.named, &texts));
     }
@@ -307,7 +310,7 @@ static enum ctl_exit list_version(struct exit_opened *x, struct named_key_id id,
     }
     json_t *row = with(key_json(&id, &texts), "source", json_string(origin));
     row = with(row, "is_per_user", json_boolean(s->is_per_user));
-    return append(x, "keys", with(row, "is_missing", json_boolean(is_missing)));
+    return append(x, "keys", with(row, "is_missing", json_boolean(is_missing || fault != NULL)));
 }
 
 static enum ctl_exit list_key(struct exit_opened *x, struct span name) {

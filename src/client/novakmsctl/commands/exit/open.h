@@ -62,7 +62,11 @@ enum ctl_exit exit_set_version(struct named_key_id *id, uint32_t version);
 enum ctl_exit exit_resolve(struct exit_opened *x, struct named_key_id *id);
 /* Initializes *out, which the caller closes, or reports that the generation is missing. */
 enum ctl_exit exit_kdf(const struct exit_opened *x, uint32_t generation, struct kdf_app *out);
-/* Derives the key of a complete id. The caller closes *out in any case. */
+/* Decrypts an imported key of the application file. Returns NULL, or why it cannot, as a static clause. Prints nothing.
+ * The kit must have the generation. The caller closes *out in any case. */
+const char *exit_unwrap(const struct exit_opened *x, const struct named_key_id *id,
+                        struct exit_key *out);
+/* Derives or decrypts the key of a complete id. The caller closes *out in any case. */
 enum ctl_exit exit_derive(const struct exit_opened *x, const struct named_key_id *id,
                           struct exit_key *out);
 

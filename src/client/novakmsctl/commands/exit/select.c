@@ -8,7 +8,10 @@
 #include "formats/created_id.h"
 #include "formats/key_record.h"
 #include "formats/user_id.h"
+#include "formats/wrapped_key.h"
 #include "novakmsctl/commands/exit/open.h"
+
+#define NEEDS_FILE "it needs the application file that holds the import"
 
 struct exit_sources exit_look_up(const struct exit_opened *x, struct span name, uint32_t version) {
     const struct span parent = child_name_parent(name);
@@ -16,7 +19,9 @@ struct exit_sources exit_look_up(const struct exit_opened *x, struct span name, 
     const struct kit_record *stored = kit_find(&x->kit, KIT_KEY, parent);
     struct key_record record = { 0 };
     struct exit_sources s = { 0 };
-    if (stored != NULL && key_record_read(stored->value, &record).err == E_OK) {
+    const bool is_in_file =
+        key != NULL && named_key_is_imported(name); /* A record cannot mean another key. */
+    if (stored != NULL && !is_in_file && key_record_read(stored->value, &record).err == E_OK) {
         s.backup = (struct exit_source){ record.type, record.newest_version,
                                          version <= record.newest_version,
                                          key_record_generation(&record, version) };
@@ -26,7 +31,7 @@ struct exit_sources exit_look_up(const struct exit_opened *x, struct span name, 
         s.file =
             (struct exit_source){ key->type, key->newest_version, version <= key->newest_version,
                                   app_key_generation(key, version) };
-        s.default_version = key->current_version;
+        s.default_version = is_in_file ? 1 : key->current_version;
         s.is_per_user = key->is_per_user;
     }
     s.newest_version = s.file.newest_version > s.backup.newest_version ? s.file.newest_version
@@ -64,6 +69,10 @@ static enum ctl_exit resolve_by_hand(struct exit_opened *x, struct named_key_id 
             "records have it, give --type, --version and --generation.",
             (int)id->name.len, (const char *)id->name.ptr);
     }
+    if (named_key_is_exportable(id->name) &&
+        !named_key_can_sign((enum named_key_type)o->keys.key_type)) {
+        return EXIT_FAIL(USAGE, "an exportable key is of type secp256k1, ed25519 or p256.");
+    }
     if (!x->has_warned) {
         ctl_warn("warning: nothing confirms that the application had this key. Compare the result "
                  "with your records.");
@@ -75,6 +84,10 @@ static enum ctl_exit resolve_by_hand(struct exit_opened *x, struct named_key_id 
 }
 
 enum ctl_exit exit_resolve(struct exit_opened *x, struct named_key_id *id) {
+    if (named_key_is_imported(id->name) && exit_look_up(x, id->name, 0).file.newest_version == 0) {
+        return EXIT_FAIL(NOT_FOUND,
+                         "the kit alone has no imported key: " NEEDS_FILE ", as --app FILE.");
+    }
     if (id->version == 0) {
         id->version = exit_look_up(x, id->name, 0).default_version;
     }
@@ -173,6 +186,9 @@ enum ctl_exit exit_select(struct exit_opened *x, struct span name, struct span u
     struct created_id uuid = { 0 };
     *out = (struct exit_selection){ .id.app_id = x->kit.app_id };
     CTL_TRY(exit_set_version(&out->id, x->o->keys.key_version));
+    if (user.len > 0 && named_key_is_imported(name)) {
+        return EXIT_FAIL(USAGE, "an imported key has no users.");
+    }
     if (x->o->exit.is_aws) {
         CTL_TRY(select_aws(x, name, out));
     } else if (write_name(name, user, &w).err == E_OK) {
@@ -214,9 +230,31 @@ enum ctl_exit exit_kdf(const struct exit_opened *x, uint32_t generation, struct 
     return CTL_DONE;
 }
 
+const char *exit_unwrap(const struct exit_opened *x, const struct named_key_id *id,
+                        struct exit_key *out) {
+    const struct app_key *key = x->app.key_count > 0 ? app_file_find(&x->app, id->name) : NULL;
+    if (key == NULL || key->wrapped.len == 0) {
+        return NEEDS_FILE;
+    }
+    AUTO(kdf_app_close) struct kdf_app app = { 0 };
+    kdf_app_init_roots(&app, x->kit.roots[id->generation]);
+    const struct span wrapped = { key->wrapped.bytes, key->wrapped.len };
+    if (wrapped_key_open(&app, id, wrapped, &out->named).err != E_OK ||
+        !span_equal(named_key_public(&out->named), app_key_public(key))) {
+        return "its line in the application file is damaged, or is of another key";
+    }
+    memcpy(out->bytes, out->named.secret.bytes, sizeof(out->bytes));
+    return NULL;
+}
+
 enum ctl_exit exit_derive(const struct exit_opened *x, const struct named_key_id *id,
                           struct exit_key *out) {
     AUTO(kdf_app_close) struct kdf_app app = { 0 };
     CTL_TRY(exit_kdf(x, id->generation, &app));
+    if (named_key_is_imported(id->name)) {
+        const char *fault = exit_unwrap(x, id, out);
+        return fault == NULL ? CTL_DONE
+                             : EXIT_FAIL(OTHER, "the imported key cannot be opened: %s.", fault);
+    }
     return exit_must(named_key_derive_bytes(&app, id, &out->named, out->bytes));
 }

@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "crypto/schnorr.h"
+#include "libnovakms/api/address.h"
 #include "libnovakms/app/app_statement.h"
 #include "libnovakms/novakms_app.h"
 #include "novakmsctl/commands/keys/named_key.h"
@@ -27,12 +29,31 @@ static enum novakms_key_form form_of(const struct ctl_options *o) {
     return o->format == CTL_FORMAT_ADDRESS ? NOVAKMS_KEY_FORM_ADDRESS : NOVAKMS_KEY_FORM_PEM;
 }
 
+/* An imported key has no statement, so the result must not look like one. */
+static enum ctl_exit print_imported_json(const char *name, const struct novakms_statement *key) {
+    const enum named_key_type type = (enum named_key_type)key->type;
+    const struct span bytes = { key->public_key, key->public_key_len };
+    struct public_key_texts texts = { 0 };
+    char hex[2 + HEX_TEXT_BYTES(NAMED_KEY_PUBLIC_BYTES_MAX)];
+    if (client_key_format(type, bytes, &texts).err != E_OK) {
+        ctl_complain("the public key is malformed.");
+        return CTL_OTHER;
+    }
+    return ctl_json_print(json_pack("{s:s,s:s,s:s,s:s,s:s*}", "name", name, "type",
+                                    named_key_type_name(type), "public_key",
+                                    ctl_hex_text(bytes, hex), "pem", texts.pem, "address",
+                                    texts.address[0] == '\0' ? NULL : texts.address));
+}
+
 static enum ctl_exit print_statement(const struct ctl_options *o, const char *name,
                                      const struct novakms_statement *statement) {
     if (o->format == CTL_FORMAT_HEX || o->format == CTL_FORMAT_BASE64 ||
         o->format == CTL_FORMAT_RAW) {
         const struct novakms_span key = { statement->public_key, statement->public_key_len };
         return ctl_write_bytes(STDOUT_FILENO, key, o->format);
+    }
+    if (o->json && named_key_is_imported(span_str(name))) {
+        return print_imported_json(name, statement);
     }
     const enum novakms_key_form form = form_of(o);
     char text[NOVAKMS_STATEMENT_TEXT_BYTES];
@@ -135,6 +156,24 @@ static enum ctl_exit print_verified(const struct ctl_options *o,
                                                     : print_statement(o, name, statement);
 }
 
+/* The file, if there is one, has passed app_statement_expect. */
+static enum ctl_exit print_from_file(const struct ctl_options *o, const struct app_file *file) {
+    const struct app_key *key = file == NULL ? NULL : app_file_find(file, span_str(o->operands[0]));
+    if (key == NULL || key->wrapped.len == 0) {
+        ctl_complain("only the application file has an imported key. Pass the key's plain name and "
+                     "--app FILE, without --dev-dir.");
+        return CTL_USAGE;
+    }
+    const struct span bytes = app_key_public(key);
+    struct novakms_statement bare = { .type = (enum novakms_key_type)key->type,
+                                      .version = 1,
+                                      .public_key_len = bytes.len };
+    text_copy(key->name, bare.name, sizeof(bare.name));
+    memcpy(bare.public_key, bytes.ptr, bytes.len);
+    return o->keys.is_schnorr || o->keys.is_taproot ? print_as_schnorr(o, &bare)
+                                                    : print_statement(o, key->name, &bare);
+}
+
 /* Returns true if --identity may be the owner's key. On the platform, the environment's identity is an application's. */
 static bool may_be_owner(const struct ctl_options *o) {
     const struct app_file *file = ctl_running_app();
@@ -151,6 +190,9 @@ static enum ctl_exit show_from_outside(const struct ctl_options *o, struct novak
     if (file != NULL &&
         app_statement_expect(file, o->operands[0], expected.version, &expected, &why).err != E_OK) {
         return report(&why);
+    }
+    if (named_key_is_imported(span_str(o->operands[0]))) {
+        return print_from_file(o, file);
     }
     if (!ctl_has_signing_option(o)) {
         const struct novakms_published_key_args args = { .app_id = o->app_id,

@@ -219,7 +219,7 @@ static const struct ctl_command commands[] = {
         .operand_min = 1,
         .operand_max = 1,
         .roles = CTL_ROLE_APPLICATION | CTL_ROLE_OWNER,
-        .help = "Create a named key, which never leaves the node. Succeeds if it exists.",
+        .help = "Create a named key, which the node uses for you. Succeeds if it exists.",
         .example = "key create cards --type xaes-256-gcm",
         .options = key_create_options,
         .changes_app = true,
@@ -466,5 +466,5 @@ const struct ctl_group ctl_keys_group = {
     .options = options,
     .option_count = sizeof(options) / sizeof(options[0]),
     .start = "key ",
-    .help = "Commands for named keys, which are used inside the node and never leave it.",
+    .help = "Commands for named keys, which are used inside the node.",
 };
