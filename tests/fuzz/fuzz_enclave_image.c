@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fuzz.h"
+#include "novakmsctl/commands/app/entry_point.h"
 #include "novakmsctl/commands/app/image.h"
 
 static RC read_image(const uint8_t *data, size_t size, struct ctl_image *out) {
@@ -15,9 +16,25 @@ static RC read_image(const uint8_t *data, size_t size, struct ctl_image *out) {
     return rc;
 }
 
+/* The CRC would keep most inputs from the check of the command, so each is also read as a ramdisk. */
+static void read_ramdisk(const uint8_t *data, size_t size) {
+    struct ctl_entry_point entry = { 0 };
+    struct status warning = { 0 };
+    ctl_entry_point_begin_ramdisk(&entry);
+    ctl_entry_point_read_ramdisk(&entry, (struct span){ data, size / 2 });
+    ctl_entry_point_read_ramdisk(&entry, (struct span){ data + size / 2, size - size / 2 });
+    ctl_entry_point_check(&entry, &warning);
+    for (const char *at = warning.text; *at != '\0'; at++) {
+        ASSERT(*at >= ' ' && *at <= '~');
+    }
+}
+
 /* An input that is read never yields debug mode's zeros. An image file is not read once it is cut or changed. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct ctl_image image;
+    if (size > 0) {
+        read_ramdisk(data, size);
+    }
     if (size == 0 || read_image(data, size, &image).err != E_OK) {
         return 0;
     }

@@ -92,11 +92,11 @@ class Boot:
     cmdline: str
     ramdisks: list[bytes]
 
-    def eif(self) -> bytes:
+    def eif(self, docker_info: object = None) -> bytes:
         """Returns an unsigned enclave image file of version 4."""
         kernel, cmdline, ramdisk, metadata = 1, 2, 3, 5
         build = ("BuildTime", "BuildTool", "BuildToolVersion", "OperatingSystem", "KernelVersion")
-        about = {"ImageName": "nova-kms", "ImageVersion": "0", "DockerInfo": {},
+        about = {"ImageName": "nova-kms", "ImageVersion": "0", "DockerInfo": docker_info or {},
                  "BuildMetadata": dict.fromkeys(build, "")}
         sections = [(kernel, self.kernel.read_bytes()), (cmdline, self.cmdline.encode()),
                     (metadata, json.dumps(about).encode()), *((ramdisk, data) for data in self.ramdisks)]

@@ -14,6 +14,10 @@
 #include "novakmsctl/common/quote.h"
 
 #define UPPER_PCR_FIRST 16u
+/* As in tools/host/slots.py. */
+#define CLIENT_PORT 8442u
+#define SLOT_A_PORT 8443u
+#define SLOT_B_PORT 8444u
 
 /* The grants that the command wants, one for each host. */
 struct wish {
@@ -31,7 +35,11 @@ static enum ctl_exit read_image(const struct ctl_options *o, struct wish *w) {
     static char buffer[PATH_MAX];
     const char *path = ctl_path(o->operands[0], buffer);
     w->path = strcmp(path, "-") == 0 ? NULL : path;
-    return ctl_image_load(w->path, &w->image);
+    CTL_TRY(ctl_image_load(w->path, &w->image));
+    if (w->image.warning.text[0] != '\0') {
+        ctl_warn("warning: %s", w->image.warning.text);
+    }
+    return CTL_DONE;
 }
 
 /* Reads N=HEX into the document, which borrows `value`. */
@@ -289,21 +297,39 @@ static void tell_state(const struct ctl_target *t, const struct wish *w) {
     }
 }
 
+/* A node in a slot of tools/host/enclaves is reached through its host's client port, which upgrades do not change. */
+static unsigned relay_port(const struct url_parts *url) {
+    return url->port == SLOT_A_PORT || url->port == SLOT_B_PORT ? CLIENT_PORT : url->port;
+}
+
+static bool is_repeated(const struct ctl_node_urls *urls, size_t idx) {
+    for (size_t i = 0; i < idx; i++) {
+        if (strcmp(urls->at[i].host, urls->at[idx].host) == 0 &&
+            relay_port(&urls->at[i]) == relay_port(&urls->at[idx])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void tell_start(const struct ctl_target *t, const struct wish *w,
                        const struct ctl_node_urls *urls) {
-    const struct app_nodes *ports = &t->doc.file.nodes;
-    printf("Next, on the parent instance: start a proxy for each node, and the enclave without "
-           "--debug-mode.\n");
-    for (size_t i = 0; i == 0 || (i < ports->count && i < urls->count); i++) {
-        const char *host = i < urls->count ? urls->at[i].host : "NODE_HOST";
-        const unsigned port = i < urls->count ? urls->at[i].port : 8443u;
-        printf("    vsock-proxy %u %s %u --config <(echo 'allowlist: [{address: \"%s\", port: "
-               "%u}]') &\n",
-               i < ports->count ? ports->ports[i] : 8001u, host, port, host, port);
-    }
-    printf("    nitro-cli run-enclave --eif-path ");
+    static const struct app_nodes usual = { .ports = { 8001, 8002, 8003 }, .count = 3 };
+    const struct app_nodes *ports = t->doc.file.nodes.count > 0 ? &t->doc.file.nodes : &usual;
+    size_t count = 0;
+    printf("Next, set up the parent instance's allocator and relays, and run the image. Add "
+           "--publish PORT\n"
+           "for each port that the agent exposes:\n    tools/host/application start ");
     ctl_print_word(stdout, w->image.is_computed && w->path != NULL ? w->path : "app.eif");
-    printf(" --cpu-count 2 --memory 2048\n");
+    printf(" HOST --nodes ");
+    for (size_t i = 0; i < urls->count && count < ports->count; i++) {
+        if (!is_repeated(urls, i)) {
+            printf("%s%u=%s:%u", count > 0 ? "," : "", (unsigned)ports->ports[count],
+                   urls->at[i].host, relay_port(&urls->at[i]));
+            count++;
+        }
+    }
+    printf("%s\n", count == 0 ? "NODE_HOSTS" : "");
 }
 
 static void tell_older(const struct ctl_target *t, const struct wish *w) {

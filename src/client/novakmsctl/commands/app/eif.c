@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Hashes an enclave image file as the hypervisor does (eif.h). The file's metadata is never read.
+/* Hashes an enclave image file as the hypervisor does (eif.h). The file's metadata only serves warnings.
  *
  * The format describes each section twice: in the file's table and in the section's own header. Parsers differ in
  * which they follow, and the hypervisor's is not public. Like tools/release/eif.py, this one accepts only files in
@@ -7,9 +7,12 @@
 #include "novakmsctl/commands/app/eif.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <nettle/sha2.h>
+
+#include "novakmsctl/commands/app/entry_point.h"
 
 #define MAGIC_BYTES (sizeof(CTL_EIF_MAGIC) - 1)
 #define HEADER_BYTES 548u
@@ -17,7 +20,8 @@
 #define SECTION_HEADER_BYTES 12u
 #define SECTION_COUNT_MAX 32u
 #define FLAG_AARCH64 1u
-#define CHUNK_BYTES 8192u
+#define CHUNK_BYTES 4096u
+#define METADATA_BYTES_MAX 262144u /* Larger metadata is ignored. */
 
 enum kind { KERNEL = 1, CMDLINE, RAMDISK, SIGNATURE, METADATA };
 
@@ -35,6 +39,7 @@ struct eif {
     uint32_t crc_table[256];
     size_t measured_count; /* The kernel, the command line and the ramdisks so far. */
     struct sha384_ctx contents[CTL_IMAGE_PCR_COUNT];
+    struct ctl_entry_point entry;
 };
 
 /* ---- Reading ---- */
@@ -107,9 +112,11 @@ static RC read_header(struct eif *e, struct header *out, struct status *why) {
 /* ---- Hashing ---- */
 
 /* PCR0 covers all measured sections, PCR1 those up to the first ramdisk, and PCR2 the other ramdisks. */
-static RC read_content(struct eif *e, uint64_t len, bool is_measured, struct status *why) {
+static RC read_content(struct eif *e, uint64_t len, uint16_t kind, struct status *why) {
+    const bool is_measured = kind <= RAMDISK;
     uint8_t chunk[CHUNK_BYTES];
     struct sha384_ctx *part = &e->contents[e->measured_count < RAMDISK ? 1 : 2];
+    ctl_entry_point_begin_ramdisk(&e->entry);
     while (len > 0) {
         const size_t chunk_len = len < sizeof(chunk) ? (size_t)len : sizeof(chunk);
         TRY(take(e, chunk, chunk_len, why));
@@ -118,10 +125,28 @@ static RC read_content(struct eif *e, uint64_t len, bool is_measured, struct sta
             sha384_update(&e->contents[0], chunk_len, chunk);
             sha384_update(part, chunk_len, chunk);
         }
+        if (kind == RAMDISK) {
+            ctl_entry_point_read_ramdisk(&e->entry, (struct span){ chunk, chunk_len });
+        }
         len -= chunk_len;
     }
     e->measured_count += is_measured ? 1 : 0;
     return OK;
+}
+
+static RC read_metadata(struct eif *e, size_t len, struct status *why) {
+    uint8_t *bytes = malloc(len + 1);
+    if (bytes == NULL) {
+        return FAIL(why, NOMEM, "out of memory");
+    }
+    const struct rc rc = take(e, bytes, len, why);
+    if (rc.err == E_OK) {
+        json_auto_t *metadata = json_loadb((const char *)bytes, len, 0, NULL);
+        add_to_crc(e, (struct span){ bytes, len });
+        ctl_entry_point_read_metadata(&e->entry, metadata);
+    }
+    free(bytes);
+    return rc;
 }
 
 static RC read_section(struct eif *e, const struct header *header, size_t idx, struct status *why) {
@@ -149,7 +174,8 @@ static RC read_section(struct eif *e, const struct header *header, size_t idx, s
         return FAIL(why, MALFORMED,
                     "the image must have a kernel, a command line and ramdisks, in that order");
     }
-    return read_content(e, len, kind <= RAMDISK, why);
+    return kind == METADATA && len <= METADATA_BYTES_MAX ? read_metadata(e, (size_t)len, why)
+                                                         : read_content(e, len, kind, why);
 }
 
 static RC read_sections(struct eif *e, struct status *why) {
@@ -183,6 +209,7 @@ RC ctl_eif_measure(FILE *in, struct ctl_image *out, struct status *why) {
         sha384_update(&e.contents[i], sizeof(extended), extended);
         sha384_digest(&e.contents[i], CTL_PCR_BYTES, out->pcrs[i]);
     }
+    ctl_entry_point_check(&e.entry, &out->warning);
     out->is_computed = true;
     return OK;
 }

@@ -30,7 +30,7 @@ static const char *name_of(struct span resource, bool is_last, char name[static 
     return segment.len > 0 && strspn(name, NAME_CHARACTERS) == segment.len ? name : "NAME";
 }
 
-/* The other two ARNs are those that an instance shows. Neither has the role's path, which PCR3 includes. */
+/* The other two ARNs are those that an instance shows. Neither has the role's path, which PCR3 may include. */
 static enum ctl_exit refuse_role(struct span arn) {
     const struct span profile = text_find(arn, ":instance-profile/");
     const struct span session = text_find(arn, ":assumed-role/");
@@ -189,10 +189,13 @@ void ctl_hosts_tell_build(const struct ctl_options *o, const struct ctl_document
     struct ctl_target t = { .o = *o, .doc.path = doc->path };
     t.o.app_id = doc->file.app_id;
     printf(
-        "To deploy, commit the file, and copy it and novakms-agent into an image with the command\n"
-        "`novakms-agent --app /novakms.app -- PROGRAM`. Then build the image, and allow it:\n"
+        "To deploy, commit the file, and copy it and novakms-agent into an image with no CMD, and\n"
+        "the ENTRYPOINT `/usr/bin/novakms-agent --app /novakms.app -- PROGRAM`, with absolute "
+        "paths.\n"
+        "Then build the image with the nodes' kernel (docs/developers/tutorial.md), and allow it:\n"
         "    docker build -t app .\n"
-        "    nitro-cli build-enclave --docker-uri app --output-file app.eif\n");
+        "    NITRO_CLI_BLOBS=blobs nitro-cli build-enclave --docker-uri app --output-file "
+        "app.eif\n");
     ctl_target_put_command(&t, "allow app.eif");
     ctl_target_end_command(&t);
     printf("That prints a transaction, or sends it with --send-with 'cast send --ledger --rpc-url "

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "novakmsctl/commands/app/eif.h"
+#include "novakmsctl/commands/app/entry_point.h"
 #include "novakmsctl/common/output.h"
 
 static void free_bytes(struct writer *w) {
@@ -74,6 +75,9 @@ static RC take_object(const json_t *object, struct ctl_image *out, bool *is_foun
                                  (struct span){ (const uint8_t *)out->pcrs, sizeof(out->pcrs) })) {
         return FAIL(why, MALFORMED, "it has the PCRs of several images; keep only one build's");
     }
+    struct ctl_entry_point entry = { 0 };
+    ctl_entry_point_read_metadata(&entry, json_object_get(object, "Metadata"));
+    ctl_entry_point_check(&entry, &image.warning);
     *out = image;
     *is_found = true;
     return OK;

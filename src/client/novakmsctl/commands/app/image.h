@@ -15,7 +15,8 @@
 
 struct ctl_image {
     uint8_t pcrs[CTL_IMAGE_PCR_COUNT][CTL_PCR_BYTES];
-    bool is_computed; /* From an image file. */
+    bool is_computed;      /* From an image file. */
+    struct status warning; /* Has a text if the image's command seems unable to start the agent. */
 };
 
 /* Reads `in` to its end, without seeking. Memory does not grow with an image's size. Refuses an input that could mean
