@@ -20,8 +20,12 @@ TUTORIAL = "docs/developers/tutorial.md"
 TESTING = "docs/developers/testing.md#test-your-application"
 COOKBOOK = "docs/developers/store.md"
 ENTER, DECLARE, INSTALL, START, REQUEST = blocks(TUTORIAL, "sh")[:5]
-COPY_PACKAGES = blocks(TUTORIAL + "#6-describe-the-image", "sh")
-PIN, = blocks(TUTORIAL + "#8-or-deploy-it-on-the-platform", "sh")
+IMAGES = "docs/developers/images.md"
+# For Python, Node.js and Go.
+COPY_PACKAGES = blocks(TUTORIAL + "#6-get-the-agent-and-the-kernel", "sh") + blocks(IMAGES, "sh")
+DOCKERFILES = [text.replace("\\\n", "") for page in (TUTORIAL, IMAGES)
+               for text in blocks(page, "dockerfile")]
+PIN, = blocks("docs/platform/applications.md#deploy", "sh")
 CHECK, = blocks(TUTORIAL + "#9-check-the-file-in-ci", "sh")
 
 

@@ -158,7 +158,7 @@ def test_the_tutorials_dockerfile(make_node: Any, store: Store, tmp_path: Path, 
         shell('''cp "$PACKAGES"/testing/linux-x64/*.tgz ../testing.tgz
                  npm install --save-dev ../testing.tgz && rm ../testing.tgz''',
               context, PACKAGES=PACKAGES)
-    (context / "Dockerfile").write_text(blocks(manual.TUTORIAL, "dockerfile")[index])
+    (context / "Dockerfile").write_text(manual.DOCKERFILES[index])
     image, node = build_image(store, context), make_node()
     with store.container(image) as container:
         # unshare ignores SIGTERM, which timeout follows with SIGKILL.

@@ -42,7 +42,7 @@ def image(folder: pathlib.Path, command: str, config: object = None, agent: str 
 @pytest.mark.parametrize("command, expected", [
     *COMMANDS, ("/usr/bin/novakms-agent", "not find /usr/bin/novakms-agent."),
     ("app/bin/novakms-agent --app app/novakms.app", ""), (AGENT + " x" * 5000, "")],
-    ids=lambda text: text[:60])
+    ids=lambda text: str(text)[:60])
 def test_the_ramdisk(tmp_path: pathlib.Path, command: str, expected: str) -> None:
     check(image(tmp_path, command), expected)
 

@@ -55,12 +55,13 @@ def test_the_tutorial(reader: manual.Reader) -> None:
     reader.follow_tutorial()
 
 
-@pytest.mark.parametrize("dockerfile", blocks(manual.TUTORIAL, "dockerfile"),
-                         ids=["python", "node", "go"])
+@pytest.mark.parametrize("dockerfile", manual.DOCKERFILES, ids=["python", "node", "go"])
 def test_the_tutorials_images_need_only_the_application_file(dockerfile: str) -> None:
     """sdk_install_static.py builds and runs them."""
     program, *words = json.loads(dockerfile.split("ENTRYPOINT")[1])
-    assert program.endswith("/novakms-agent") and words[:3] == ["--app", "/app/novakms.app", "--"]
+    assert re.fullmatch("/.*/novakms-agent", program) and "\nCMD " not in dockerfile
+    assert " ".join(words).replace(" --log-output", "").startswith(
+        "--log-vsock 10001 --app /app/novakms.app --expose 8000 --egress 10000 --chdir /app -- ")
     assert re.search(r"\nWORKDIR /app\n(.*\n)*COPY .*novakms.app \./\n", dockerfile.split("FROM ")[-1])
     production = (ROOT / "Dockerfile").read_text()
     assert all("\nWORKDIR /" in text.split("\nFROM ")[-1] for text in (dockerfile, production))
@@ -77,7 +78,7 @@ def test_the_agents_options_name_the_production_cluster() -> None:
 
 def test_the_image_starts_before_registration(reader: manual.Reader,
                                               make_node: Callable[[], Node]) -> None:
-    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("/app/", f"{reader.dir}/")
+    dockerfile = manual.DOCKERFILES[0].replace('"/app', f'"{reader.dir}')
     _, *words, _ = json.loads(dockerfile.split("ENTRYPOINT")[1])
     entrypoint = [harness.program("novakms-agent"), *words, "-Bc", *blocks("README.md", "python")]
     assert manual.run_before_registration(entrypoint, make_node()).endswith("4111 1111 1111 1111\n")

@@ -12,14 +12,12 @@ from attestation_lib import TEST_ROOT
 from devnet_base import ROOT, Failure
 from devnet_chain import ADMIN_KEY, PROGRAMS
 from devnet_custody import HOMES, key_file, other_host, owner_key
-from devnet_enclave import ROLE, copy_folder
+from devnet_enclave import ROLE, SOURCE
 from devnet_lib import Devnet
 
 # The second account of anvil's well-known mnemonic.
 DEVELOPER = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8"
 DEVELOPER_KEY = "0x59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"
-# A developer's folder may have these for a real cluster. The devnet provides its own.
-OWN_FILES = "kms.cluster", "kms.origin", "owner.key", "anchors", ".git"
 
 
 def placeholders(net: Devnet) -> dict[str, str]:
@@ -86,12 +84,18 @@ def developer_values(net: Devnet) -> dict[str, str]:
 
 
 def enter_developer(net: Devnet, folder: pathlib.Path | None = None) -> str:
-    """Like enter, for an application's owner on a plain devnet. Their directory starts as a copy of the
-    folder, so that no real application file is pinned to a devnet."""
+    """Like enter, for an application's owner on a plain devnet. Their directory gets a copy of the
+    folder's application file, so that no real one is pinned to a devnet. The other files stay in the
+    folder, where `enclave build` reads them."""
     home = net.dir / HOMES / "developer"
-    if folder is not None and not home.exists():
-        copy_folder(folder, home, *OWN_FILES)
     home.mkdir(parents=True, exist_ok=True)
+    if folder is not None:
+        if not folder.is_dir() or home.resolve().is_relative_to(folder.resolve()):
+            raise Failure(f"{folder} must be the application's own folder, outside the devnet's")
+        home.with_name(SOURCE).write_text(str(folder.resolve()))
+        for file in folder.glob("*.app"):
+            if file.is_file() and not (home / file.name).exists():
+                shutil.copy(file, home)
     if not (home / "owner.key").exists():
         (home / "owner.key").touch(0o600)
         (home / "owner.key").write_text(DEVELOPER_KEY[2:] + "\n")
@@ -107,8 +111,11 @@ def show(net: Devnet, custodian: int | None) -> None:
 
 def show_developer(net: Devnet, folder: pathlib.Path | None) -> None:
     home = net.dir / HOMES / "developer"
-    if folder is not None and home.exists():
-        print("echo", shlex.quote(f"{home} exists already, so {folder} was not copied again"))
+    if folder is not None and folder.resolve() == home.resolve():  # The command was repeated.
+        folder = None
     print(enter_developer(net, folder), end="")
+    if folder is not None:
+        print("echo", shlex.quote(f"Edit your programs in {folder}. The devnet keeps its own copy of "
+                                  f"the application file in {home}."))
     for name, value in developer_values(net).items():
         print(f"echo '{name:15} {value}'")

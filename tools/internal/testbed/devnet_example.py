@@ -14,6 +14,7 @@ from devnet_chain import cast
 from devnet_people import People
 
 README = ROOT / "README.md"
+TUTORIAL = ROOT / "docs/developers/tutorial.md"
 LIBRARIES = "google", "h2", "hpack", "hyperframe"  # What pip installs with the SDK.
 README_MESSAGE, README_CARD = b"paid in full", "4111 1111 1111 1111"
 AGENT_OPTIONS = "--app", "novakms.app", "--aws-kms-port", "0"
@@ -50,6 +51,19 @@ def write(folder: pathlib.Path) -> None:
         raise Failure("the SDK's libraries are missing: run src/sdk/setup python")
     for package in packages:
         shutil.copytree(package, folder / package.name)
+
+
+def tutorial(language: str, step: int) -> list[str]:
+    """Returns the examples of one of the tutorial's steps."""
+    text = TUTORIAL.read_text().split(f"\n## {step}. ")[1].split("\n## ")[0]
+    return re.findall(rf"(?ms)^```{language}\n(.*?)^```", text)
+
+
+def tutorial_service(rpc_url: str) -> str:
+    """Returns the tutorial's program, with a devnet's RPC server in place of the public one."""
+    source, count = re.subn(r'(?m)^RPC_URL = ".*"$', f'RPC_URL = "{rpc_url}"', tutorial("python", 3)[0])
+    assert count == 1
+    return source
 
 
 def create_app(people: People) -> None:

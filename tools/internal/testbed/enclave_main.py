@@ -32,7 +32,7 @@ def parse_arguments() -> argparse.Namespace:
         source.add_argument(name, type=pathlib.Path, metavar="DIR")
     for name in "--eif", "--self-test":
         source.add_argument(name, type=pathlib.Path, metavar="FILE")
-    for name in "--simulate", "--application":
+    for name in "--simulate", "--application", "--tutorial":
         source.add_argument(name, action="store_true")
     parser.add_argument("--plain", action="store_true")
     parser.add_argument("--nodes", type=int, choices=range(1, 6))
@@ -42,8 +42,8 @@ def parse_arguments() -> argparse.Namespace:
     if options.plain and (options.root or options.keep or options.nodes or options.machine != "microvm"):
         parser.error("--root, --keep, --nodes and --machine do not apply to --plain")
     needs_plain = options.eif or options.self_test or options.simulate or options.application
-    if needs_plain and not options.plain:
-        parser.error("--eif, --self-test, --simulate and --application need --plain")
+    if (needs_plain or options.tutorial) and not options.plain:
+        parser.error("--eif, --self-test, --simulate, --application and --tutorial need --plain")
     return options
 
 
@@ -53,7 +53,7 @@ def run(options: argparse.Namespace) -> Counts:
     os.environ["NOVA_QEMU"] = options.qemu  # For the enclaves that are processes of a devnet.
     os.environ.setdefault("NOVA_TEST_DEADLINE_SECONDS", str(WAIT_S))  # Read when harness is imported.
     name = ("boot" if options.eif else "self_test" if options.self_test
-            else "cluster" if options.plain else "platform")
+            else "tutorial" if options.tutorial else "cluster" if options.plain else "platform")
     with tempfile.TemporaryDirectory(prefix="nova-enclave-") as work:
         counts: Counts = importlib.import_module("enclave_" + name).run(options, pathlib.Path(work))
     return counts

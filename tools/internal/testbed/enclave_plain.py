@@ -4,11 +4,13 @@ stand-in for the security module through Linux's NSM driver, and its documents h
 The image must be built from the blobs of enclave_blobs.py.
 
 As a program, `enclave_plain.py DIR FILE` takes the place of `nova-runtime --simulate DIR`: it has the
-same Unix sockets in DIR, and runs until the enclave stops or it is killed."""
+same Unix sockets in DIR, and runs until the enclave stops or it is killed.
+NOVA_ROLE is its host's role."""
 from __future__ import annotations
 
 import asyncio
 import functools
+import hashlib
 import os
 import pathlib
 import socket
@@ -111,9 +113,12 @@ def main(directory: pathlib.Path, image: pathlib.Path) -> str:
     vsock = Device()
     for port in PORT_TLS, PORT_HTTP:
         vsock.expose_at(port, directory / f"enclave-{port}")
-    for port in PORT_EGRESS, PORT_LOG:
+    provided = {int(path.name.removeprefix("parent-")) for path in directory.glob("parent-*")}
+    for port in {PORT_EGRESS, PORT_LOG, *provided}:
         vsock.provide(port, functools.partial(connect, directory / f"parent-{port}"))
     enclave = PlainEnclave(image, directory, directory / "console.log", vsock)
+    if role := os.environ.get("NOVA_ROLE"):
+        enclave.nsm.pcrs[3] = hashlib.sha384(bytes(48) + role.encode()).digest()
     enclave.qemu.wait()
     return f"the enclave has stopped; its console is in {enclave.console}"
 
