@@ -22,7 +22,7 @@ from child_keys import TYPES, private_key, public_key
 from harness import (CHAIN_ID, FAILED_PRECONDITION, INVALID_ARGUMENT, MASTER_SECRET, NOT_FOUND,
                      UNAVAILABLE, UNIMPLEMENTED, CallError, Conn, Node, Wallet, eventually, fails,
                      program)
-from scenario import await_voters, ctl, run, run_bytes
+from scenario import Cluster, await_voters, ctl, run, run_bytes
 from wallets import keccak256
 
 OLD_NODE = os.environ.get("NOVA_OLD_NODE", "")
@@ -238,9 +238,11 @@ def test_only_the_right_wrapped_key_signs(own: tuple[int, Conn]) -> None:
         for name in USERS, "users", "users#a", TREASURY + "#a", TREASURY + "@0x" + point.hex():
             with fails(INVALID_ARGUMENT):
                 call(kms, method, name, version=1, wrapped_key=right, **fields)
-        for rest, version in ("@0", 2), ("@0/p256", 1):
+        for rest, version in ("@0", 2), ("@0/age", 1):
             with fails(NOT_FOUND):
                 call(kms, method, TREASURY + rest, version=version, wrapped_key=right, **fields)
+    with fails(INVALID_ARGUMENT, "wrapped_key:"):
+        call(kms, "Sign", TREASURY + "@0/p256", version=1, wrapped_key=right)
     signed = call(kms, "Sign", TREASURY, input=DIGEST, wrapped_key=right)
     assert signed.signature[:64] == Wallet(SECRET).sign_digest(DIGEST)[:64]
     with fails(INVALID_ARGUMENT, "only one version"):
@@ -307,10 +309,10 @@ def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
         ctl("rotate", "--yes", at=node)
         node.kill()
         with Agent("--dev-dir", node.start().dir) as careless:
-            for name in USERS, TREASURY:
-                create(careless, name, generation=1)
+            create(careless, USERS, generation=1)
+            create(careless, TREASURY, "p256", generation=1)
             with agent_process.fails("INVALID_ARGUMENT", "wrapped_key:"):
-                call(careless, "Sign", TREASURY, input=DIGEST, wrapped_key=right)
+                call(careless, "GetPublicKey", TREASURY + "@1/secp256k1", version=1, wrapped_key=right)
         assert use_both() == before
     finally:
         node.stop()
@@ -364,3 +366,20 @@ def test_release_0_5_refuses_and_the_agent_tries_another_node(tmp_path: Path) ->
                 signed = call(agent, "Sign", TREASURY, input=DIGEST)
                 assert signed.public_key == public_key("secp256k1", SECRET)
                 assert call(agent, "ExportKey", USERS + "#ada", recipient=ANYBODY).age_file
+
+
+@pytest.mark.skipif(not OLD_NODE, reason="release 0.5.0 is not built")
+def test_release_0_5_keeps_the_records_but_uses_no_key() -> None:
+    with Cluster(2, direct=True, program=OLD_NODE) as cluster:
+        cluster.net.add_nodes(program=program("nova-kms"))
+        cluster.await_ready()
+        cluster.await_voters()
+        with cluster.connect_known(1) as old, cluster.connect_known(3) as new:
+            for name in USERS, TREASURY:
+                create(new, name)
+            assert call(new, "ExportKey", USERS, recipient=ANYBODY).age_file
+            for name in USERS, TREASURY:
+                assert name in [key.name for key in old.call("KeyService/ListKeys").keys]
+                for method, fields in USES.items():
+                    with fails(INVALID_ARGUMENT, "name:"):
+                        call(old, method, name, **fields)

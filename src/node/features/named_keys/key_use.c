@@ -130,7 +130,9 @@ enum dispatch_outcome key_use_read(struct key_use *use, bool is_fresh) {
         return DISPATCH_FAILED;
     }
     use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
-    if (use->is_retyped && named_key_has_prefix(use->name)) {
+    /* A wrapped key opens only as its own type, so a wrongly recreated record need not lock its funds. */
+    const bool is_self_typed = named_key_is_imported(use->name) && named_key_can_sign(use->type);
+    if (use->is_retyped && named_key_has_prefix(use->name) && !is_self_typed) {
         status_set(
             &use->call->why, STATUS_NOT_FOUND,
             "name: the key has the type %s, and a key under .export/ or .import/ has no other",
