@@ -60,8 +60,8 @@ def units() -> None:
 
 def services(used: list[Slot]) -> None:
     """Runs what these slots need, now and after every reboot."""
-    run("systemctl", "enable", ALLOCATOR)
-    run("systemctl", "enable", "--now", PROXY, *SHARED_RELAYS, CLIENTS, *RESTARTS,
+    run("systemctl", "enable", "--no-reload", ALLOCATOR)
+    run("systemctl", "enable", "--no-reload", "--now", PROXY, *SHARED_RELAYS, CLIENTS, *RESTARTS,
         *(unit for slot in used for unit in slot.relays))
     sync_folder(ENABLED)
     for slot in set(SLOTS) - set(used):
@@ -71,7 +71,7 @@ def services(used: list[Slot]) -> None:
 def close_ports(slot: Slot) -> None:
     """The relays of a free slot would log an error for every health check."""
     if slot.settings():
-        run("systemctl", "disable", "--now", *slot.relays)
+        run("systemctl", "disable", "--no-reload", "--now", *slot.relays)
 
 
 def check_services() -> None:

@@ -212,6 +212,10 @@ class Device:
         elif header.op != RESET:
             Stream(self, ports).send(RESET)
 
+    def addresses(self, stream: Stream) -> tuple[int, int, int, int]:
+        """Returns the CIDs and the ports of a packet to the guest, as its header has them."""
+        return PARENT_CID, GUEST_CID, *stream.ports
+
     def flush(self) -> None:
         """Moves outgoing packets into the buffers that the guest offers, and splits data to fit."""
         before = self.to_guest.next
@@ -220,7 +224,7 @@ class Device:
             size = min(len(data), sum(map(len, parts)) - HEADER.size)
             if size < len(data):
                 self.outgoing.appendleft((stream, op, flags, data[size:]))
-            packet = HEADER.pack(PARENT_CID, GUEST_CID, *stream.ports, size, STREAM, op, flags,
+            packet = HEADER.pack(*self.addresses(stream), size, STREAM, op, flags,
                                  WINDOW_BYTES, stream.forwarded_bytes & U32) + data[:size]
             for part in parts:
                 part[:min(len(part), len(packet))], packet = packet[:len(part)], packet[len(part):]

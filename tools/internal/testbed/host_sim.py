@@ -82,7 +82,7 @@ def ssh(args: list[str]) -> None:
         print("Welcome\x1b[2J", file=sys.stderr)
     sent = sys.stdin.buffer.read()
     if has_fault("response", root):
-        os.execv("/bin/cat", ["cat", root / "fault/response"])
+        os.execv("/bin/cat", ["cat", f"{root}/fault/response"])
     if has_fault("corrupt", root):
         sent = sent.replace(b"the kernel", b"the kerneL")
     env = {"NOVA_HOST_ROOT": str(root), "PATH": str(root / "bin"), "TMPDIR": str(root / "tmp")}
