@@ -172,8 +172,8 @@ def test_each_claimed_protection_has_a_test_that_exists() -> None:
     pages = [(ROOT / "docs" / part / "security.md").read_text() for part in ("reference", "platform")]
     section = "".join(page.split("## Who can still do what")[1].split("\n## ")[0] for page in pages)
     table = "".join(re.findall(r"(?m)^\|.*", section))
-    claims = "; ".join(re.findall(r"(?i)cannot ([^.|]*)", table))
-    assert set(claims.split("; ")) == set(PROTECTIONS)
+    claims = ", ".join(re.findall(r"(?i)cannot ([^.|]*)", table))
+    assert set(re.split(", (?:or )?", claims)) == set(PROTECTIONS)
     for tests in PROTECTIONS.values():
         assert tests
         for file, name in (test.split("::") for test in tests):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The operator and the custodians of a plain devnet, who follow docs/operators/plain-nitro.md.
+"""The operator and the custodians of a plain devnet, who follow the operators' main pages.
 
 Every transaction is one that novakmsctl has printed. Each person works in their own directory, as after
 `tools/devnet env`. The commands and their output are appended to commands.log."""

@@ -153,7 +153,7 @@ def show_plain(net: Devnet) -> None:
     else:
         print("# start three enclaves, and give their URLs to novakmsctl doctor --new-cluster --add\n"
               "    devnet add-node --count 3")
-    print("\nTo rehearse the procedures, follow docs/operators/plain-nitro.md, with `devnet add-node "
+    print("\nTo rehearse the procedures, follow docs/operators/devnet.md, with `devnet add-node "
           "--version N`\nand `devnet kill URL` in place of tools/host/enclaves.\n", flush=True)
 
 
@@ -193,7 +193,7 @@ def show(net: Devnet) -> None:
         print("\n" + "\n".join(drill(net)))
     if "safe" in state:
         print("\nTo rehearse the manual's procedures instead, follow "
-              "docs/operators/deployment.md#rehearse-on-a-devnet.")
+              "docs/platform/deployment.md#rehearse-on-a-devnet.")
     print(flush=True)
 
 

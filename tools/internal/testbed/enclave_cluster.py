@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/simulators/enclave --plain: three enclaves go through docs/operators/plain-nitro.md. They are
+"""tools/simulators/enclave --plain: three enclaves go through the operators' main pages. They are
 deployed, upgraded, lost and recovered, and must have the same statement signer throughout. An
 application in a fourth enclave must keep its address."""
 from __future__ import annotations

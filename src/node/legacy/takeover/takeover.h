@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The takeover migrates a running cluster of old (Python and Rust) nodes to new (C) nodes; see
- * docs/operators/takeover.md. Old and new nodes are instances of the same KMS app and share its
+ * docs/platform/takeover.md. Old and new nodes are instances of the same KMS app and share its
  * master secret, so all are members. But the old nodes speak another protocol.
  *
  * A new node fetches the master secret from an old node and serves derived keys at once. It
