@@ -4,5 +4,8 @@ fn main() -> std::io::Result<()> {
     println!("cargo::rerun-if-changed={proto}");
     tonic_prost_build::configure()
         .build_server(false)
-        .compile_protos(&["novakms/v1/keys.proto"], &[proto])
+        .compile_protos(
+            &["novakms/v1/agent.proto", "novakms/v1/keys.proto"],
+            &[proto],
+        )
 }
