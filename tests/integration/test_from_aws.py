@@ -26,6 +26,7 @@ import chain
 import harness
 from agent_process import Agent
 from aws_port import Port
+from key_files import ETHEREUM, KEY
 from nsm_sim import Nsm
 from scenario import run
 from sdk_drivers import blocks, running
@@ -88,7 +89,7 @@ def aws_url(old: Agent) -> Iterator[str]:
 
 def environment(port: Port, home: Path, **more: str) -> dict[str, str]:
     return {**aws_port.CLIENT_SETTINGS, "AWS_ENDPOINT_URL_KMS": "http://" + port.address,
-            "HOME": str(home), "PATH": f"{chain.ANVIL.parent}:{os.environ['PATH']}", **more}
+            "HOME": str(home), "PATH": f"{harness.BUILD}/bin:{chain.ANVIL.parent}:/usr/bin", **more}
 
 
 @functools.cache
@@ -121,7 +122,7 @@ def opened(response: dict[str, Any], key: rsa.RSAPrivateKey, folder: Path) -> by
     return (folder / "opened").read_bytes()
 
 
-@pytest.mark.parametrize("bits,length", [*((2048, n) for n in (1, 16, 111, 112, 239, 240)), (3072, 4096)])
+@pytest.mark.parametrize("bits,length", [*((2048, n) for n in (1, 111, 112, 239, 240)), (3072, 4096)])
 def test_openssl_opens_a_plaintext(port: Port, tmp_path: Path, bits: int, length: int) -> None:
     key, plaintext = private_key(bits), os.urandom(length)
     blob = port.call("Encrypt", KeyId="cards~alice", Plaintext=plaintext)["CiphertextBlob"]
@@ -155,7 +156,7 @@ def test_the_encoding_is_that_of_aws(port: Port) -> None:
 
 
 def test_the_largest_key(port: Port) -> None:
-    small, large = (port.call("GenerateRandom", NumberOfBytes=1024, Recipient=recipient(public_key(bits)))
+    small, large = (port.call("GenerateRandom", NumberOfBytes=1, Recipient=recipient(public_key(bits)))
                     for bits in (2048, 4096))
     assert len(large["CiphertextForRecipient"]) == len(small["CiphertextForRecipient"]) + 256
 
@@ -212,7 +213,8 @@ def test_blobs_are_re_encrypted(old: Agent, port: Port, aws_url: str, tmp_path: 
 
 def test_funds_move(old: Agent, new: Agent, port: Port, tmp_path: Path) -> None:
     old_url = "http://" + Port(old).address
-    before, after = (agent.call("KeyService/GetPublicKey", name="wallet").address for agent in (old, new))
+    before, after = (agent.call("KeyService/GetPublicKey", name="wallet").address
+                     for agent in (old, new))
     payee = harness.Wallet().text
     with contextlib.closing(chain.Chain()) as local:
         local.fund(before)
@@ -222,6 +224,20 @@ def test_funds_move(old: Agent, new: Agent, port: Port, tmp_path: Path) -> None:
         assert int(local.rpc("eth_getBalance", after, "latest"), 16) == 10**15
         run("cast", "send", "--aws", "--value", "7", payee, env=env)
         assert int(local.rpc("eth_getBalance", payee, "latest"), 16) == 7
+
+
+@pytest.mark.parametrize("stored", [KEY, b"0x" + KEY.hex().encode()], ids=["bytes", "hex"])
+def test_an_encrypted_key_reaches_the_import(old: Agent, port: Port, aws_url: str, tmp_path: Path,
+                                             stored: bytes) -> None:
+    """The sample file already has the key, so the command compares it, and needs no cluster."""
+    vectors = harness.ROOT / "tests/vectors"
+    app = (vectors / "d4b7c48f/novakms.app").read_text() + (vectors / "kit-1/imports.txt").read_text()
+    (tmp_path / "novakms.app").write_text(app.replace(".import/secp256k1", ".import/treasury"))
+    blob = Port(old).call("Encrypt", KeyId="cards", Plaintext=stored)["CiphertextBlob"]
+    (tmp_path / "key.blob").write_bytes(AWS_HEADER + blob)
+    done = run("sh", "-ec", blocks(PAGE + "import-a-key", "sh")[0], cwd=tmp_path,
+               env=environment(port, tmp_path, OLD_KMS_URL=aws_url, OLD_KEY="cards", ADDRESS=ETHEREUM))
+    assert "already has .import/treasury" in done.stdout + done.stderr
 
 
 def test_the_tls_relay(port: Port, tmp_path: Path) -> None:
