@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes a wheel for x86-64 Linux from a pure wheel. src/sdk/package runs it.
+"""Makes a wheel for Linux from a pure wheel. src/sdk/package runs it.
 
-    add_programs.py WHEEL FILES_DIR OUT_DIR
+    add_programs.py WHEEL FILES_DIR OUT_DIR [x86_64|aarch64]
 
 Installers put FILES_DIR/bin/* on the PATH as they are, so no wrapper stands between a caller and a
 program. The other files go into the wheel's .dist-info directory.
@@ -15,7 +15,7 @@ import zipfile
 from pathlib import Path
 
 # Static programs need no C library, so one wheel serves glibc and musl.
-PLATFORMS = ["manylinux2014_x86_64", "manylinux_2_17_x86_64", "musllinux_1_1_x86_64"]
+PLATFORMS = ["manylinux2014", "manylinux_2_17", "musllinux_1_1"]
 PURE_TAG = b"Tag: py3-none-any\n"
 
 
@@ -29,7 +29,8 @@ def record(files: dict[str, bytes], own_name: str) -> bytes:
     return text.getvalue().encode()
 
 
-def main(wheel: Path, added: Path, out: Path) -> None:
+def main(wheel: Path, added: Path, out: Path, machine: str = "x86_64") -> None:
+    platforms = [f"{platform}_{machine}" for platform in PLATFORMS]
     stem = wheel.name.removesuffix("-py3-none-any.whl")
     info, scripts = f"{stem}.dist-info/", f"{stem}.data/scripts/"
     with zipfile.ZipFile(wheel) as pure:
@@ -41,10 +42,10 @@ def main(wheel: Path, added: Path, out: Path) -> None:
             name = scripts + path.name if is_program else info + str(path.relative_to(added))
             files[name] = path.read_bytes()
     assert PURE_TAG in files[info + "WHEEL"]
-    tags = "".join(f"Tag: py3-none-{platform}\n" for platform in PLATFORMS)
+    tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
     files[info + "WHEEL"] = files[info + "WHEEL"].replace(PURE_TAG, tags.encode())
     files[info + "RECORD"] = record(files, info + "RECORD")
-    with zipfile.ZipFile(out / f"{stem}-py3-none-{'.'.join(PLATFORMS)}.whl", "w") as made:
+    with zipfile.ZipFile(out / f"{stem}-py3-none-{'.'.join(platforms)}.whl", "w") as made:
         for name in sorted(files, key=lambda name: name.startswith(info)):
             entry = zipfile.ZipInfo(name, date)
             entry.external_attr = (0o100755 if name.startswith(scripts) else 0o100644) << 16
@@ -52,4 +53,4 @@ def main(wheel: Path, added: Path, out: Path) -> None:
 
 
 if __name__ == "__main__":
-    main(*map(Path, sys.argv[1:]))
+    main(Path(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3]), *sys.argv[4:])

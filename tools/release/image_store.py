@@ -90,6 +90,13 @@ class Store:
                           f"--ignorefile={context}/.dockerignore", f"--target={target or ''}",
                           *(f"--build-arg={name}={value}" for name, value in given.items()))
 
+    def programs_arm64(self, context: Path, given: dict[str, str]) -> str:
+        """Cross-compiles the agent and novakmsctl. The arguments are those of stage()."""
+        given = {**given, "TOOLCHAIN": self.stage(context, "toolchain", given)}
+        return self.build(context, f"--file={context}/tools/release/arm64/Dockerfile",
+                          f"--ignorefile={context}/.dockerignore",
+                          *(f"--build-arg={name}={value}" for name, value in given.items()))
+
     def extend(self, image: str, instructions: str) -> str:
         with tempfile.TemporaryDirectory() as context:
             Path(context, "Dockerfile").write_text(f"FROM {image}\n{instructions}\n")
