@@ -49,3 +49,17 @@ tests:
         eval_time: 73h
         exp_samples:
           - { labels: '{alertname="NovaKmsRotationStalled",instance="a"}', value: 1 }
+
+  - name: NovaKmsSupervisorPaused
+    interval: 1m
+    input_series:
+      - series: 'nova_supervisor_paused{job="kms-supervisor"}'
+        values: "1x1500"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname=~"NovaKmsSupervisor.*"})'
+        eval_time: 23h
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname=~"NovaKmsSupervisor.*"})'
+        eval_time: 1441m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsSupervisorPaused"}', value: 1 }

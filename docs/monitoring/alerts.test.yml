@@ -1646,12 +1646,15 @@ tests:
         values: "1x130"
       - series: 'nova_kms_degraded{job="nova-kms",instance="a",cause="chain_halted"}'
         values: "0x6 1x50"
+      # Three missed slots.
+      - series: 'nova_kms_degraded{job="nova-kms",instance="b",cause="chain_halted"}'
+        values: "0x5 1x2 0x50"
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 1m
         exp_samples: []
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
-        eval_time: 90s
+        eval_time: 4m
         exp_samples:
           - { labels: '{alertname="NovaKmsChainHalted",instance="a"}', value: 1 }
 

@@ -14,9 +14,19 @@ groups:
 
   - name: nova-kms-service
     rules:
+      # A host is covered while one of its slots serves. A supervisor gets five minutes to replace its node.
+      - record: nova_kms:covered_hosts
+        expr: >-
+          max by (job, kms_host) (nova_kms_serving{kms_host!=""}) == 1
+          or max by (job, kms_host) (max_over_time(nova_kms_serving{kms_host!=""}[5m])) == 1
+          and on () nova_supervisor_paused == 0
+      # Nodes that need not serve, such as an upgrade's new node before the approval, and its old node at the end.
+      - record: nova_kms:standby
+        expr: nova_kms_serving == 0 and on (job, kms_host) nova_kms:covered_hosts
+
       # nova_kms_serving is 1 exactly when /health returns 200.
       - alert: NovaKmsNotServing
-        expr: nova_kms_serving == 0
+        expr: nova_kms_serving == 0 unless on (job, instance) nova_kms:standby
         for: 30s
         labels:
           severity: critical
@@ -24,8 +34,11 @@ groups:
           summary: "{{ $labels.instance }} has not served for 30 s"
           description: "/health of {{ $labels.instance }} has the reason."
           runbook: docs/operators/runbooks/node-out-of-service.md
+      # Slot a stands for a host on which neither slot responds.
       - alert: NovaKmsDown
-        expr: up{job=~"nova-kms.*"} == 0
+        expr: >-
+          up{job=~"nova-kms.*", kms_slot!="b"} == 0
+          unless on (job, kms_host) (up{kms_slot="b"} == 1 or nova_kms:covered_hosts)
         for: 30s
         labels:
           severity: critical
@@ -45,7 +58,9 @@ groups:
 
       # The metric is cluster.total_instances in /status.
       - alert: NovaKmsMembersBelowExpected
-        expr: nova_kms_cluster_instances < scalar(nova_kms:expected_instances)
+        expr: >-
+          nova_kms_cluster_instances < scalar(nova_kms:expected_instances)
+          unless on (job, instance) nova_kms:standby
         for: 1m
         labels:
           severity: warning
@@ -56,7 +71,7 @@ groups:
 
       # Detects an unexpected removal on chain.
       - alert: NovaKmsNotOperator
-        expr: nova_kms_operator == 0
+        expr: nova_kms_operator == 0 unless on (job, instance) nova_kms:standby
         for: 1m
         labels:
           severity: critical
@@ -69,7 +84,8 @@ groups:
       - alert: NovaKmsQuorumLost
         expr: >-
           sum by (job) (nova_kms_degraded{cause="majority_lost"}) > 0
-          or sum by (job) (nova_kms_serving) <= max by (job) (nova_kms_replication_members + 1) / 2
+          or sum by (job) (nova_kms_serving)
+          <= max by (job) (nova_kms_replication_members + 1 unless on (job, instance) nova_kms:standby) / 2
         for: 30s
         labels:
           severity: critical
@@ -181,7 +197,7 @@ groups:
       - alert: NovaKmsSyncBelowHalf
         expr: >-
           avg_over_time(nova_kms_replication_members_reachable[1m])
-          < 0.5 * nova_kms_replication_members
+          < 0.5 * nova_kms_replication_members unless on (job, instance) nova_kms:standby
         for: 1m
         labels:
           severity: critical
@@ -190,7 +206,9 @@ groups:
           description: "QUORUM writes fail on this node. cluster.members in its /status has the errors."
           runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsPeerUnreachable
-        expr: nova_kms_replication_members_reachable < nova_kms_replication_members
+        expr: >-
+          nova_kms_replication_members_reachable < nova_kms_replication_members
+          unless on (job, instance) nova_kms:standby
         for: 5m
         labels:
           severity: warning
@@ -199,7 +217,7 @@ groups:
           description: "cluster.members in its /status has the member and the error."
           runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsReplicationLag
-        expr: nova_kms_replication_lag_seconds > 30
+        expr: nova_kms_replication_lag_seconds > 30 unless on (job, instance) nova_kms:standby
         for: 1m
         labels:
           severity: warning
@@ -220,6 +238,7 @@ groups:
       - alert: NovaKmsConditionalWritesFailing
         expr: >-
           nova_kms_conditional_writes_available < nova_kms_conditional_writes_enabled
+          unless on (job, instance) nova_kms:standby
           or sum without (result)
           (increase(nova_kms_conditional_operations_total{result=~"unavailable|unknown"}[1m])) > 0
         for: 2m
@@ -340,8 +359,10 @@ groups:
           summary: "The view of the chain on {{ $labels.instance }} is about to expire"
           description: "Every call then fails. Take a backup now. degraded in its /status has the error."
           runbook: docs/operators/runbooks/slow-light-client.md
+      # A few missed slots on Ethereum look like a short halt.
       - alert: NovaKmsChainHalted
         expr: nova_kms_degraded{cause="chain_halted"} == 1
+        for: 2m
         labels:
           severity: critical
         annotations:
@@ -687,3 +708,52 @@ groups:
           summary: "{{ $value | humanize }} handshakes a second fail on {{ $labels.instance }}"
           description: "The result label of nova_kms_handshakes_total has the cause."
           runbook: docs/operators/runbooks/calls-failing.md
+
+  # These need the job kms-supervisor (docs/operators/supervisor.md).
+  - name: nova-kms-supervisor
+    rules:
+      - alert: NovaKmsSupervisorSilent
+        expr: time() - max(max_over_time(nova_supervisor_check_timestamp_seconds[7d])) > 780
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No supervisor has checked the cluster for 15 minutes"
+          description: "A node that exits is not replaced."
+          runbook: docs/operators/runbooks/supervisor.md
+      - alert: NovaKmsSupervisorPages
+        expr: max by (reason) (nova_supervisor_page) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The supervisor needs a person: {{ $labels.reason }}"
+          description: "It cannot repair this safely by itself."
+          runbook: docs/operators/runbooks/supervisor.md
+      - alert: NovaKmsSupervisorStuck
+        expr: min(nova_supervisor_repairing) == 1
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The supervisor has not repaired the cluster in 15 minutes"
+          description: "Its log says what it waits for."
+          runbook: docs/operators/runbooks/supervisor.md
+      - alert: NovaKmsSupervisorPaused
+        expr: min(nova_supervisor_paused) == 1
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: "The supervisor has paused for a day, because two versions are active"
+          description: "A node that exits is not replaced."
+          runbook: docs/operators/runbooks/supervisor.md
+      - alert: NovaKmsSupervisorGasLow
+        expr: max(nova_supervisor_affordable_replacements) < 20
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The registrar can pay for only {{ $value }} replacements"
+          description: "Send ETH to the registrar."
+          runbook: docs/operators/runbooks/supervisor.md

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Add this to your Prometheus configuration. Use one job for each cluster, with a name that begins with nova-kms.
-# Replace kms.example by your app's domain, in the URLs and in the first relabeling rule.
+# Add this to your Prometheus configuration, with your hosts' addresses. Upgrades and restarts need no change.
+# Use one job for each cluster, with a name that begins with nova-kms.
 global:
   scrape_interval: 10s
   evaluation_interval: 10s
@@ -9,24 +9,19 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
+  # Scrapes both slots of each host. One slot is usually free, which the alerts expect.
   - job_name: nova-kms
-    scheme: https
     follow_redirects: false
     sample_limit: 10000
-    # Each node lists all members of the registry. At least one of these nodes must be running.
-    http_sd_configs:
-      - url: https://384.kms.example/metrics/targets
-        follow_redirects: false
-      - url: https://385.kms.example/metrics/targets
-        follow_redirects: false
-    # The list passes through the node's host, which could alter it. These rules limit what Prometheus
-    # requests to /metrics on hosts of your domain.
+    static_configs:
+      - targets: &hosts [host-1.example, host-2.example, host-3.example]
+        labels: { kms_slot: a, __port: "8000" }
+      - targets: *hosts
+        labels: { kms_slot: b, __port: "8001" }
     relabel_configs:
-      - source_labels: [__address__]
-        regex: '[a-z0-9-]+\.kms\.example:443'
-        action: keep
-      - regex: __address__|__scrape_interval__|__scrape_timeout__
-        action: labelkeep
-      - { target_label: __scheme__, replacement: https }
-      - { target_label: __metrics_path__, replacement: /metrics }
-      - { target_label: job, replacement: nova-kms }
+      - { source_labels: [__address__], target_label: kms_host }
+      - { source_labels: [__address__, __port], separator: ":", target_label: __address__ }
+
+  - job_name: kms-supervisor
+    static_configs:
+      - targets: ["127.0.0.1:9750"]

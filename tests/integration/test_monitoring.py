@@ -86,7 +86,7 @@ def test_the_files_were_understood():
     assert len(monitoring.alert_exprs()) > 30
     assert len(monitoring.dashboard_exprs()) > 50
     assert all("nova_kms_" in expr for name, expr in monitoring.alert_exprs().items()
-               if name != "NovaKmsDown")
+               if name != "NovaKmsDown" and "nova_supervisor_" not in expr)
 
 
 @pytest.mark.parametrize("alert", sorted(monitoring.alert_exprs()))
@@ -136,14 +136,27 @@ def test_a_development_node_lists_no_instance_to_stop(make_node, tmp_path):
     assert status["degraded"] == []
 
 
-def test_the_shipped_job_discovers_the_members(make_node, tmp_path):
+def test_the_shipped_job_lists_both_slots_of_each_host():
+    """Prometheus only computes the targets, and contacts none."""
+    def listed():
+        return json.loads(subprocess.check_output(
+            ["promtool", "check", "service-discovery", "--timeout=300ms",
+             monitoring.FOLDER / "prometheus.yml", "nova-kms"], env=harness.plain_environment()))
+    names = "__scheme__", "instance", "kms_host", "kms_slot"
+    targets = harness.eventually("targets", listed)
+    assert {tuple(map(target["labels"].get, names)) for target in targets} == {
+        ("http", f"host-{n}.example:{port}", f"host-{n}.example", slot)
+        for n in (1, 2, 3) for slot, port in (("a", 8000), ("b", 8001))}
+
+
+def test_the_platform_job_discovers_the_members(make_node, tmp_path):
     """With Prometheus's own discovery code, which asks the node for the list and scrapes nothing."""
     node = make_node()
     kms_app_id = json.loads(node.get("/status")[2])["node"]["kms_app_id"]
     for url in ("https://385.kms.example/", "https://386.kms.example/x", "https://other.example"):
         node.enrol(harness.Wallet(), kms_app_id, instanceUrl=url)
     harness.eventually("the new members", lambda: b"other.example" in node.get("/metrics/targets")[2])
-    job = (monitoring.FOLDER / "prometheus.yml").read_text()
+    job = (monitoring.FOLDER / "prometheus-platform.yml").read_text()
     job, count = re.subn(r"url: https://[^/]+", "url: http://%s:%d" % node.http, job)
     assert count == job.count("url:") > 0
     (tmp_path / "prometheus.yml").write_text(job)
