@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -31,6 +32,7 @@ def sources(chain: Chain) -> Iterator[Sources]:
 @pytest.fixture(scope="module")
 def started(chain: Chain, sources: Sources) -> Iterator[LiveNode]:
     """Creates the master secret, and publishes its hash, while the first source is dead."""
+    sources[1].set(needs_user_agent=True)
     sources[0].set(dead=True)
     with contextlib.closing(LiveNode(chain, env={
             **sources.env, **SETTINGS, "HELIOS_RPC_URL": chain.helios.url})) as node:
@@ -164,6 +166,17 @@ def test_dead_sources_give_a_liar_no_majority(chain: Chain, sources: Sources, no
         source.set(dead=True)
         await_state(node, source, {"failing"})
     assert key_of(node, attacker) is None
+
+
+def test_a_refusing_source_is_left_alone(chain: Chain, sources: Sources, node: LiveNode) -> None:
+    source = sources[2]
+    began = time.monotonic()
+    source.set(limited=True, retry_after_s=4)
+    before = source.counts()["tls_requests"]
+    assert "over rate limit" in await_state(node, source, {"failing"})["detail"]
+    with node.connect_app() as conn:
+        check_revocation(chain, node, conn)
+    assert source.counts()["tls_requests"] - before <= 1 + (time.monotonic() - began) / 4
 
 
 def test_sources_of_another_ca_are_refused(chain: Chain, tmp_path: pathlib.Path) -> None:

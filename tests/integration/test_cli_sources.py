@@ -98,7 +98,8 @@ def test_adopting_and_replacing_sources_changes_nothing_else(clone: Clone, sourc
 
 
 @pytest.mark.parametrize("fault,text", [
-    ({"dead": True}, "cannot connect"), ({"limited": True}, "429"), ({"chain_id": 1}, "has chain 1,"),
+    ({"dead": True}, "cannot connect"), ({"chain_id": 1}, "has chain 1,"),
+    ({"limited": True, "retry_after_s": 3600}, "429, must be 200: over rate limit"),
     ({"time_shift_s": -3600}, "s old"), ({"time_shift_s": 3600}, "in the future"),
     ({"time_shift_s": 1}, "disagrees"), ({"forked": True}, "disagrees"),
     ({"ahead_blocks": 10000}, "no other source has its newest block")])
@@ -148,13 +149,23 @@ def single_calls_at(block: str) -> Callable[[Any], Any]:
 
 
 @pytest.mark.parametrize("text,rewrite", [
-    ("batch of 10", lambda request: request[:9] if isinstance(request, list) else request),
+    ("batch of 3", lambda request: request[:2] if isinstance(request, list) else request),
     ("ignores the block hash", single_calls_at("latest")),
     ("keep the state", single_calls_at("0xffffff"))])
 def test_a_source_must_offer_what_a_node_needs(clone: Clone, sources: Sources, text: str,
                                                rewrite: Callable[[Any], Any]) -> None:
     with gateway(sources, rewrite) as urls:
         assert text in clone.adopt(urls, sources.ca_file, code=5)
+
+
+def test_a_short_state_window_is_enough(clone: Clone, chain: Chain, sources: Sources) -> None:
+    """The common block leaves the other sources' windows while the first source is probed."""
+    def advance(request: Any) -> Any:
+        if isinstance(request, list):
+            chain.rpc("anvil_mine", 100, 0)
+        return request
+    with gateway(sources, advance) as urls:
+        clone.adopt(urls, sources.ca_file)
 
 
 def test_the_default_authorities_are_public_ones(clone: Clone, sources: Sources) -> None:

@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import threading
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -60,6 +61,21 @@ def test_a_failed_read_moves_on(world: World, user: FileUser, provider: Provider
         assert done.stderr.count(f"next RPC server after http://127.0.0.1:{provider.server_port}/") == 1
         assert not re.search("FIRST|SECOND|halted|check app", done.stdout + done.stderr)
     assert provider.paths == {"/v2/FIRST"}
+
+
+def test_commands_wait_out_a_rate_limit(user: FileUser, provider: Provider) -> None:
+    """The limit outlasts the pauses between ordinary retries."""
+    times: list[float] = []
+
+    def briefly_limited(call: Json, response: Json) -> int:
+        if call["method"] == "eth_call":
+            times.append(time.monotonic())
+        return limited(call, response) if times and times[-1] - times[0] < 0.9 else 200
+
+    provider.rule = briefly_limited
+    for command, code in ("nodes", 0), ("doctor", 1):
+        times.clear()
+        assert "rate limit" in user.run(command, "--rpc-url", provider.url, code=code).stderr
 
 
 @pytest.mark.parametrize("rest", [";http://127.0.0.1:1/SECOND", ",wss://127.0.0.1:1/SECOND"])

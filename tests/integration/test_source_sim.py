@@ -56,7 +56,7 @@ def test_styles_agree_on_values_but_not_on_texts(chain: Chain, sources: Sources)
     assert len(reverts) == 3 and all("revert" in text for text in reverts)
 
 
-def test_https_serves_batches_of_at_most_ten(sources: Sources) -> None:
+def test_https_serves_batches_of_at_most_three(sources: Sources) -> None:
     def send(count: int) -> Any:
         body = json.dumps([request("eth_chainId")] * count).encode()
         with urllib.request.urlopen(
@@ -64,10 +64,11 @@ def test_https_serves_batches_of_at_most_ten(sources: Sources) -> None:
                 timeout=DEADLINE_S, context=ssl.create_default_context(cafile=sources.ca_file)) as reply:
             return json.load(reply)
 
-    assert [response["result"] for response in send(10)] == [hex(CHAIN_ID)] * 10
-    assert send(11)["error"]["code"] == -32014
+    assert [response["result"] for response in send(3)] == [hex(CHAIN_ID)] * 3
+    with pytest.raises(OSError, match="500"):
+        send(4)
     counts = sources[0].counts()
-    assert (counts["tls_requests"], counts["tls_calls"]) == (2, 10)
+    assert (counts["tls_requests"], counts["tls_calls"]) == (2, 7)
 
 
 @pytest.mark.parametrize("setting, value, behind", [

@@ -186,6 +186,10 @@ class Server:
         """May delay a request, or refuse it by returning an HTTP status and a body."""
         return None
 
+    def screen(self, fields: dict[str, str], body: bytes) -> tuple[str, str] | None:
+        """Like admit, for a request's content. Header lines may follow the status."""
+        return None
+
     async def accepted(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections.add(writer)
         try:
@@ -206,7 +210,7 @@ class Server:
         body = await read_body(reader, fields)
         if path.startswith("/_sim/"):
             status, said = await self.control(path, body or b"{}")
-        elif refused := await self.admit(writer):
+        elif refused := await self.admit(writer) or self.screen(fields, body or b""):
             status, said = refused
         elif verb != "POST":
             status, said = "405 Method Not Allowed", "POST is required"

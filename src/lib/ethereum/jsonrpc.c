@@ -14,10 +14,17 @@
 #include "base/http_client.h"
 #include "base/text.h"
 #include "crypto/random.h"
+#include "ethereum/refusal.h"
 #include "ethereum/rpc_urls.h"
 
 #define WHERE_BYTES 64
 #define BACKOFF_MS_MAX 10000u
+#define PAUSE_STEP_MS 200u
+/* The pauses at a rate limit double within these bounds. */
+#define LIMIT_PAUSE_MS_MIN 1000u
+#define LIMIT_PAUSE_MS_MAX 4000u
+#define TOO_MANY_REQUESTS 429
+#define CODE_LIMIT_EXCEEDED (-32005) /* EIP-1474 */
 
 _Static_assert(WHERE_BYTES + sizeof(((struct jsonrpc_error *)NULL)->message) + 256 <=
                    STATUS_TEXT_BYTES,
@@ -39,6 +46,9 @@ struct jsonrpc {
     bool is_quick;         /* Requests get JSONRPC_QUICK_MS. */
     uint64_t chosen_at_ms; /* When the two fields above were set. */
     uint64_t next_id;
+    struct jsonrpc_reply reply;
+    uint64_t deadline_at_ms; /* Of the current jsonrpc_send. */
+    uint64_t waited_ms;      /* What it has spent at a rate limit. */
 };
 
 static const struct server *current(const struct jsonrpc *rpc) {
@@ -61,7 +71,40 @@ uint32_t jsonrpc_timeout_ms(const struct jsonrpc *rpc) {
     return rpc->is_quick ? JSONRPC_QUICK_MS : rpc->cfg.timeout_ms;
 }
 
+struct jsonrpc_reply jsonrpc_last_reply(const struct jsonrpc *rpc) {
+    return rpc->reply;
+}
+
 /* ---- One request ---- */
+
+static bool header_cb(void *ctx, struct span line) {
+    struct jsonrpc_reply *reply = ctx;
+    const uint32_t wait_ms = refusal_wait_ms(line, clock_unix_ms());
+    /* A status line discards the headers of a proxy's response to CONNECT. */
+    if (wait_ms != 0 || span_has_prefix(line, SPAN_LIT("HTTP/"))) {
+        reply->retry_after_ms = wait_ms;
+    }
+    return true;
+}
+
+static RC check_status(const struct jsonrpc *rpc, struct http_client_response *response,
+                       struct status *why) {
+    const struct span body = { response->body, response->body_len };
+    char text[REFUSAL_TEXT_BYTES];
+    if (response->status != 200 ||
+        (body.len > 0 && memmem(body.ptr, body.len, "\"error\"", strlen("\"error\"")) != NULL)) {
+        refusal_hide_key(current(rpc)->url, response->body, response->body_len);
+    }
+    if (response->status == 200) {
+        return OK;
+    }
+    const bool is_transient = response->status == TOO_MANY_REQUESTS || response->status >= 500;
+    const struct rc rc = is_transient ? ERR(UNAVAILABLE) : ERR(MALFORMED);
+    refusal_explain(body, text);
+    status_set(why, status_of_err(rc.err), "HTTP status %u, must be 200%s%s", response->status,
+               text[0] == '\0' ? "" : ": ", text);
+    return rc;
+}
 
 static RC explain_failure(const struct jsonrpc *rpc, const struct http_client_response *response,
                           uint32_t timeout_ms, struct status *why) {
@@ -90,7 +133,9 @@ static RC explain_failure(const struct jsonrpc *rpc, const struct http_client_re
 
 static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
                    struct http_client_response *response, struct status *why) {
-    static const char *const headers[] = { "Accept: application/json", NULL };
+    /* Some providers' firewalls refuse a request without a User-Agent. */
+    static const char *const headers[] = { "Accept: application/json", "User-Agent: nova-kms",
+                                           NULL };
     struct http_client_request request = {
         .url = current(rpc)->url,
         .headers = headers,
@@ -99,6 +144,8 @@ static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
         .proxy = current(rpc)->is_loopback ? "" : NULL,
         .timeout_ms = timeout_ms,
         .body_bytes_max = rpc->cfg.answer_bytes_max,
+        .ctx = &rpc->reply,
+        .header_cb = header_cb,
     };
     if (rpc->cfg.proxy != NULL) {
         request.proxy = rpc->cfg.proxy->url;
@@ -107,14 +154,11 @@ static RC exchange(struct jsonrpc *rpc, const char *text, uint32_t timeout_ms,
     http_client_response_close(response);
     http_client_send(rpc->http, &request, response, 1);
     if (response->rc.err != E_OK) {
+        rpc->reply = (struct jsonrpc_reply){ 0 };
         return explain_failure(rpc, response, timeout_ms, why);
     }
-    if (response->status == 200) {
-        return OK;
-    }
-    bool is_transient = response->status == 429 || response->status >= 500;
-    return is_transient ? FAIL(why, UNAVAILABLE, "HTTP status %u, must be 200", response->status)
-                        : FAIL(why, MALFORMED, "HTTP status %u, must be 200", response->status);
+    rpc->reply.status = response->status;
+    return check_status(rpc, response, why);
 }
 
 /* ---- Retries ---- */
@@ -124,14 +168,14 @@ static bool is_stopped(const struct jsonrpc *rpc) {
 }
 
 bool jsonrpc_pause(const struct jsonrpc *rpc, uint64_t span_ms) {
-    if (is_stopped(rpc)) {
-        return false;
+    while (span_ms > 0 && !is_stopped(rpc)) {
+        const uint64_t step_ms = span_ms < PAUSE_STEP_MS ? span_ms : PAUSE_STEP_MS;
+        struct timespec left = { .tv_nsec = (long)step_ms * 1000000 };
+        while (clock_nanosleep(CLOCK_MONOTONIC, 0, &left, &left) == EINTR) {
+        }
+        span_ms -= step_ms;
     }
-    struct timespec left = { .tv_sec = (time_t)(span_ms / 1000),
-                             .tv_nsec = (long)(span_ms % 1000) * 1000000 };
-    while (clock_nanosleep(CLOCK_MONOTONIC, 0, &left, &left) == EINTR) {
-    }
-    return true;
+    return !is_stopped(rpc);
 }
 
 /* Returns the delay before a retry (attempt is at least 1): between half and all of the current
@@ -154,10 +198,20 @@ static bool may_pass(struct rc rc) {
     return rc.err == E_UNAVAILABLE || rc.err == E_IO;
 }
 
+static bool is_patient(const struct jsonrpc *rpc) {
+    return rpc->cfg.observer != NULL && rpc->cfg.observer->limited_cb != NULL;
+}
+
+/* Returns true if the last response calls for a longer pause than the backoff. */
+static bool is_limited(const struct jsonrpc *rpc) {
+    return (rpc->reply.status != 200 && rpc->reply.retry_after_ms != 0) ||
+           (rpc->reply.status == TOO_MANY_REQUESTS && is_patient(rpc));
+}
+
 /* Repeats the request until it succeeds, fails permanently, or runs out of attempts or time. */
 static RC exchange_again(struct jsonrpc *rpc, const char *request,
                          struct http_client_response *response, struct status *why) {
-    uint64_t deadline_ms = clock_mono_ms() + rpc->cfg.total_ms;
+    const uint64_t deadline_ms = rpc->deadline_at_ms;
     struct rc rc = ERR(TIMEOUT);
     for (uint32_t attempt = 0; attempt < rpc->cfg.attempt_count_max; attempt++) {
         uint64_t wait_ms = attempt == 0 ? 0 : backoff_ms(rpc, attempt);
@@ -171,7 +225,7 @@ static RC exchange_again(struct jsonrpc *rpc, const char *request,
             left_ms < jsonrpc_timeout_ms(rpc) ? (uint32_t)left_ms : jsonrpc_timeout_ms(rpc);
         rc = exchange(rpc, request, timeout_ms, response, why);
         /* With a list, a server that drops connection attempts gets no second try either. */
-        if (!may_pass(rc) || (rpc->is_quick && response->rc.err == E_TIMEOUT)) {
+        if (!may_pass(rc) || is_limited(rpc) || (rpc->is_quick && response->rc.err == E_TIMEOUT)) {
             return rc;
         }
     }
@@ -182,13 +236,13 @@ static void free_text(char **text) {
     free(*text);
 }
 
-RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why) {
+static RC send_request(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why) {
     AUTO(free_text) char *request = NULL;
     AUTO(http_client_response_close) struct http_client_response response = { 0 };
     *why = (struct status){ 0 };
     struct rc rc = jsonrpc_batch_request(batch, rpc->next_id, &request);
     rpc->next_id += batch->count;
-    batch->custom_errors = rpc->cfg.custom_errors;
+    rpc->reply = (struct jsonrpc_reply){ 0 };
     if (rc.err == E_OK) {
         rc = exchange_again(rpc, request, &response, why);
         batch->is_refused = rc.err == E_MALFORMED; /* An HTTP status such as 403. */
@@ -204,6 +258,96 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
     status_complete(why, rc);
     status_lead(why, "chain RPC %s: ", jsonrpc_where(rpc));
     return rc;
+}
+
+/* ---- Rate limits and long batches ---- */
+
+/* Some providers report their limit for single calls, under HTTP status 200. */
+static bool has_limited_call(const struct jsonrpc_batch *batch, struct status *why) {
+    for (size_t i = 0; i < batch->count; i++) {
+        const json_t *result = NULL;
+        const json_int_t code = json_integer_value(json_object_get(batch->calls[i].error, "code"));
+        if (code == TOO_MANY_REQUESTS || code == CODE_LIMIT_EXCEEDED) {
+            return jsonrpc_batch_result(batch, i, &result, why).err == E_UNAVAILABLE;
+        }
+    }
+    return false;
+}
+
+static bool has_other_server(const struct jsonrpc *rpc) {
+    const struct jsonrpc_observer *observer = rpc->cfg.observer;
+    for (size_t i = 0; i < rpc->server_count; i++) {
+        if (i != rpc->server_idx &&
+            (observer == NULL || !observer->has_failed_cb(rpc->servers[i].url))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns false if the request must not be repeated. */
+static bool wait_out_limit(struct jsonrpc *rpc, const struct status *why) {
+    uint64_t wait_ms = rpc->waited_ms + LIMIT_PAUSE_MS_MIN;
+    wait_ms = wait_ms < LIMIT_PAUSE_MS_MAX ? wait_ms : LIMIT_PAUSE_MS_MAX;
+    wait_ms = rpc->reply.retry_after_ms != 0 ? rpc->reply.retry_after_ms : wait_ms;
+    if (rpc->cfg.attempt_count_max == 1 || has_other_server(rpc) ||
+        rpc->waited_ms + wait_ms > rpc->cfg.total_ms) {
+        return false;
+    }
+    if (is_patient(rpc)) {
+        rpc->cfg.observer->limited_cb(why);
+    }
+    rpc->waited_ms += wait_ms;
+    rpc->deadline_at_ms += wait_ms;
+    return jsonrpc_pause(rpc, wait_ms);
+}
+
+static RC send_within_limit(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why) {
+    for (;;) {
+        const struct rc rc = send_request(rpc, batch, why);
+        struct status limit = *why;
+        const bool must_wait =
+            is_limited(rpc) || (is_patient(rpc) && has_limited_call(batch, &limit));
+        if (!must_wait || !wait_out_limit(rpc, &limit)) {
+            return rc;
+        }
+    }
+}
+
+/* Sends the calls from first_idx that fit into one request, and appends its response to batch->answer. */
+static RC send_part(struct jsonrpc *rpc, struct jsonrpc_batch *batch, size_t first_idx,
+                    struct status *why) {
+    AUTO(jsonrpc_batch_close) struct jsonrpc_batch part = { 0 };
+    struct jsonrpc_call *calls = &batch->calls[first_idx];
+    for (size_t i = 0; i < JSONRPC_REQUEST_CALL_COUNT_MAX && first_idx + i < batch->count; i++) {
+        TRY(jsonrpc_batch_add(&part, calls[i].method, json_incref(calls[i].params)));
+    }
+    const struct rc rc = send_within_limit(rpc, &part, why);
+    batch->is_refused = part.is_refused;
+    TRY(rc);
+    ENSURE(json_array_append(batch->answer, part.answer) == 0, NOMEM);
+    memcpy(calls, part.calls, part.count * sizeof(*calls));
+    return OK;
+}
+
+RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why) {
+    rpc->deadline_at_ms = clock_mono_ms() + rpc->cfg.total_ms;
+    rpc->waited_ms = 0;
+    batch->custom_errors = rpc->cfg.custom_errors;
+    if (batch->count <= JSONRPC_REQUEST_CALL_COUNT_MAX || rpc->cfg.has_long_batches) {
+        return send_within_limit(rpc, batch, why);
+    }
+    jsonrpc_batch_discard(batch);
+    batch->answer = json_array();
+    for (size_t i = 0; i < batch->count; i += JSONRPC_REQUEST_CALL_COUNT_MAX) {
+        const struct rc rc = send_part(rpc, batch, i, why);
+        if (rc.err != E_OK) {
+            jsonrpc_batch_discard(batch);
+            status_complete(why, rc);
+            return rc;
+        }
+    }
+    return OK;
 }
 
 /* ---- The list of servers ---- */

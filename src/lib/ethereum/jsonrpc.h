@@ -19,6 +19,9 @@ struct jsonrpc_observer {
     /* A read has failed at url, and moves to another server. */
     void (*failed_cb)(const char *url, const struct status *why);
     bool (*has_failed_cb)(const char *url);
+    /* The last usable server limits the rate of requests, and the client waits. If it is NULL, the client
+     * waits only for a Retry-After. */
+    void (*limited_cb)(const struct status *why);
 };
 
 /* Of the numbers, only backoff_ms may be zero. */
@@ -36,12 +39,15 @@ struct jsonrpc_cfg {
      * jitter. */
     uint32_t backoff_ms;
     uint32_t answer_bytes_max; /* The size limit of a response body. */
+    bool has_long_batches;     /* Batches are not split. A light client runs their calls at once. */
     /* Once true, requests fail within about a second. Borrowed; may be NULL. */
     const atomic_bool *stop;
     const char *const *custom_errors;        /* For abi_revert_text. Borrowed; may be NULL. */
     const struct jsonrpc_observer *observer; /* Borrowed; may be NULL. */
 };
 
+/* The most calls in one request. Some providers refuse more. */
+#define JSONRPC_REQUEST_CALL_COUNT_MAX 3u
 /* How long a request may take before the other servers of a list are tried. */
 #define JSONRPC_QUICK_MS 3000u
 /* How long the outcome of a search for a working server stands. */
@@ -56,11 +62,20 @@ RC jsonrpc_init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct stat
 /* Closes the connection, frees *rpc and sets it to NULL. Accepts a closed client. */
 void jsonrpc_close(struct jsonrpc **rpc);
 
-/* Sends the batch to the current server and parses the response. Retries after a failed
- * connection, a truncated response, and HTTP status 429 or 5xx, but not after a response timed
- * out. OK means that every call has a result or an error. *why names the server. TIMEOUT,
- * UNAVAILABLE (also if it was stopped, or connecting timed out), IO, MALFORMED, TOO_BIG, NOMEM. */
+/* Sends the batch to the current server, in as many requests as it needs, and parses the responses.
+ * Retries after a failed connection, a truncated response, and HTTP status 429 or 5xx, but not after a
+ * response timed out, nor before its Retry-After. If no other server is left, it waits out a rate limit
+ * for up to total_ms more. OK means that every call has a result or an error. *why names the server, and
+ * has its explanation without the URL's key. TIMEOUT, UNAVAILABLE (also if it was stopped, or connecting
+ * timed out), IO, MALFORMED, TOO_BIG, NOMEM. */
 RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why);
+
+struct jsonrpc_reply {
+    unsigned status;         /* The HTTP status, or 0 without a complete response. */
+    uint32_t retry_after_ms; /* 0 if the server named none. */
+};
+/* Describes the last HTTP response. */
+struct jsonrpc_reply jsonrpc_last_reply(const struct jsonrpc *rpc);
 
 /* A whole read: any number of jsonrpc_send, and the checks of their results, including the chain id.
  * It must be safe to repeat. */
@@ -72,7 +87,7 @@ typedef struct rc (*jsonrpc_read_fn)(void *ctx, struct jsonrpc *rpc, struct stat
  * had one. *why has every server's message, except those that an observer has received. */
 RC jsonrpc_run(struct jsonrpc *rpc, jsonrpc_read_fn read, void *ctx, struct status *why);
 
-/* Sleeps. Returns false, without sleeping, if the client was stopped. */
+/* Sleeps. Returns false as soon as the client is stopped. */
 bool jsonrpc_pause(const struct jsonrpc *rpc, uint64_t span_ms);
 
 size_t jsonrpc_server_count(const struct jsonrpc *rpc);

@@ -49,7 +49,7 @@ static json_t *call_json(const struct jsonrpc_call *call) {
                      call->method, "params", call->params);
 }
 
-static void discard_answer(struct jsonrpc_batch *batch) {
+void jsonrpc_batch_discard(struct jsonrpc_batch *batch) {
     for (size_t i = 0; i < batch->count; i++) {
         batch->calls[i].result = NULL;
         batch->calls[i].error = NULL;
@@ -60,7 +60,7 @@ static void discard_answer(struct jsonrpc_batch *batch) {
 
 RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **text) {
     *text = NULL;
-    discard_answer(batch);
+    jsonrpc_batch_discard(batch);
     batch->is_refused = false;
     ENSURE(batch->count > 0, INVALID);
     AUTO(json_decrefp) json_t *list = json_array();
@@ -202,7 +202,7 @@ RC jsonrpc_batch_answer(struct jsonrpc_batch *batch, struct span text, size_t by
     TRY(parse(text, bytes_max, &batch->answer, why));
     struct rc rc = take_answer(batch, batch->answer, why);
     if (rc.err != E_OK) {
-        discard_answer(batch);
+        jsonrpc_batch_discard(batch);
     }
     return rc;
 }

@@ -43,6 +43,9 @@ RC jsonrpc_batch_add(struct jsonrpc_batch *batch, const char *method, json_t *pa
 /* Appends copies of from's calls, which share no memory with them. Has the same errors. */
 RC jsonrpc_batch_copy(struct jsonrpc_batch *batch, const struct jsonrpc_batch *from);
 
+/* Frees the response, and keeps the calls. */
+void jsonrpc_batch_discard(struct jsonrpc_batch *batch);
+
 /* Numbers the calls from first_id and serializes the request: an object for one call, an array
  * for several. Discards an earlier response. The caller frees *text.
  * INVALID for an empty batch, NOMEM. */

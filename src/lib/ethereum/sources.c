@@ -13,9 +13,13 @@
 #define CONNECT_TIMEOUT_MS 5000u
 /* The pause before the second attempt. It doubles for each further one. */
 #define RETRY_MS 200u
-#define ATTEMPT_COUNT_MAX 2u
-/* A source may lack a block, or its state, for a few seconds after the others have it. */
-#define ATTEMPT_COUNT_MAX_EXACT 5u
+/* A source may lack a block, or its state, for this long after the others have it. */
+#define STATE_WAIT_MS 3000u
+/* A source that refuses is paused for a tenth of a refresh interval, doubling up to three intervals. */
+#define BACKOFF_DIVISOR 10u
+#define BACKOFF_REFRESH_COUNT_MAX 3u
+/* A source's chain id is checked with its first head, and again after this many refresh intervals. */
+#define CHAIN_ID_REFRESH_COUNT 30u
 #define IDLE_MS 60000u
 
 /* ---- One attempt ---- */
@@ -57,9 +61,9 @@ static RC ask(const struct source *source, struct attempt *attempt) {
 }
 
 /* Moves the attempt's votes into the poll. A source cannot change a vote that it has cast. Returns how
- * many attempts its missing votes are worth, or 0. */
+ * long its missing votes are worth retrying, or 0. */
 static uint32_t locked_take_votes(struct sources_poll *poll, size_t idx, struct attempt *attempt) {
-    uint32_t attempt_count_max = 0;
+    uint32_t retry_ms = 0;
     for (size_t i = 0; i < poll->request.count; i++) {
         struct vote *vote = &poll->votes[i].at[idx];
         if (!vote->is_cast) {
@@ -67,38 +71,86 @@ static uint32_t locked_take_votes(struct sources_poll *poll, size_t idx, struct 
             poll->parts[idx].items[i] = attempt->items[i];
             attempt->items[i] = NULL;
         }
-        if (!vote->is_cast && attempt_count_max < ATTEMPT_COUNT_MAX_EXACT) {
+        if (!vote->is_cast && retry_ms < STATE_WAIT_MS) {
             const bool is_exact = ballot_rule_of(&poll->request.calls[i]) == BALLOT_EXACT;
-            attempt_count_max = is_exact ? ATTEMPT_COUNT_MAX_EXACT : ATTEMPT_COUNT_MAX;
+            retry_ms = is_exact ? STATE_WAIT_MS : RETRY_MS;
         }
     }
-    return attempt_count_max;
+    return retry_ms;
+}
+
+/* Pauses the source if it has refused the request. Anybody's contract can make an eth_call fail, so only a
+ * failure to return the head counts, or a status that concerns the plan. */
+static bool locked_back_off(struct source *source, bool lacks_head) {
+    const struct jsonrpc_reply reply = jsonrpc_last_reply(source->rpc);
+    const uint64_t refresh_ms = source->sources->cfg.timers.refresh_ms;
+    const uint64_t backoff_ms_max = BACKOFF_REFRESH_COUNT_MAX * refresh_ms;
+    if (reply.status != 402 && reply.status != 429 && (reply.status == 0 || !lacks_head)) {
+        source->backoff_ms = 0;
+        return false;
+    }
+    const uint64_t next_ms =
+        source->backoff_ms == 0 ? refresh_ms / BACKOFF_DIVISOR : 2 * source->backoff_ms;
+    source->backoff_ms = next_ms < backoff_ms_max ? next_ms : backoff_ms_max;
+    source->paused_until_ms =
+        clock_mono_ms() +
+        (reply.retry_after_ms > source->backoff_ms ? reply.retry_after_ms : source->backoff_ms);
+    for (size_t i = 0; i < SOURCES_POLL_COUNT_MAX; i++) {
+        source->sources->polls[i].parts[source->idx].is_done = true;
+    }
+    return true;
+}
+
+static bool asks_head(const struct sources_poll *poll) {
+    return ballot_rule_of(&poll->request.calls[0]) == BALLOT_NEWEST;
+}
+
+/* Releases the lock while it waits for the source. */
+static RC locked_ask(struct source *source, struct sources_poll *poll, struct attempt *attempt) {
+    struct sources *sources = source->sources;
+    struct sources_part *part = &poll->parts[source->idx];
+    const uint64_t now_ms = clock_mono_ms();
+    const bool checks_chain = asks_head(poll) && now_ms >= source->chain_id_until_ms;
+    TRY(jsonrpc_batch_copy(&attempt->batch, &poll->request));
+    TRY(checks_chain ? jsonrpc_batch_add(&attempt->batch, "eth_chainId", json_array()) : OK);
+    if (part->attempt_count == poll->paid_count) {
+        poll->paid_count++;
+        budget_spend(&sources->budget, poll->account, (uint32_t)poll->request.count, now_ms);
+    }
+    source->report.request_count += attempt->batch.count;
+    part->is_asking = true;
+    (void)pthread_mutex_unlock(&sources->mutex);
+    const struct rc rc = ask(source, attempt);
+    jsonrpc_batch_close(&attempt->batch);
+    (void)pthread_mutex_lock(&sources->mutex);
+    part->is_asking = false;
+    if (checks_chain && rc.err == E_OK) {
+        source->chain_id_until_ms =
+            now_ms + CHAIN_ID_REFRESH_COUNT * sources->cfg.timers.refresh_ms;
+    }
+    return rc;
 }
 
 static void locked_serve(struct source *source, struct sources_poll *poll) {
     struct sources_part *part = &poll->parts[source->idx];
     AUTO(attempt_close) struct attempt attempt = { 0 };
-    struct rc rc = jsonrpc_batch_copy(&attempt.batch, &poll->request);
-    if (rc.err == E_OK) {
-        source->report.request_count += attempt.batch.count;
-        part->is_asking = true;
-        (void)pthread_mutex_unlock(&source->sources->mutex);
-        rc = ask(source, &attempt);
-        jsonrpc_batch_close(&attempt.batch);
-        status_complete(&attempt.why, rc);
-        (void)pthread_mutex_lock(&source->sources->mutex);
-        part->is_asking = false;
-    }
-    uint32_t attempt_count_max = rc.err == E_TIMEOUT ? 1 : ATTEMPT_COUNT_MAX;
+    const bool is_last = part->attempt_count > 0 && clock_mono_ms() >= part->last_at_ms;
+    const struct rc rc = locked_ask(source, poll, &attempt);
+    const uint64_t now_ms = clock_mono_ms();
+    status_complete(&attempt.why, rc);
+    uint32_t retry_ms = rc.err == E_TIMEOUT || source->is_silent ? 0 : RETRY_MS;
     source->is_silent = rc.err != E_OK;
     if (rc.err == E_OK) {
         part->has_response = true;
-        attempt_count_max = locked_take_votes(poll, source->idx, &attempt);
+        retry_ms = locked_take_votes(poll, source->idx, &attempt);
     }
+    const bool is_refused =
+        locked_back_off(source, asks_head(poll) && !poll->votes[0].at[source->idx].is_cast);
     part->why = attempt.why;
-    part->due_at_ms = clock_mono_ms() + (RETRY_MS << part->attempt_count);
+    part->last_at_ms = part->attempt_count == 0 ? now_ms + retry_ms : part->last_at_ms;
+    part->due_at_ms = now_ms + (RETRY_MS << part->attempt_count);
     part->attempt_count++;
-    part->is_done = part->attempt_count >= attempt_count_max;
+    part->is_done = is_last || is_refused || retry_ms == 0;
     if (part->is_done && rc.err != E_OK) {
         sources_locked_note(source, SOURCES_FAILING, part->why.text);
     }
@@ -108,6 +160,20 @@ static void locked_serve(struct source *source, struct sources_poll *poll) {
 
 static bool precedes(const struct sources_poll *a, const struct sources_poll *b) {
     return a->is_awaited != b->is_awaited ? a->is_awaited : a->deadline_at_ms < b->deadline_at_ms;
+}
+
+/* Without credit, a source gets only its last retry. After the decision, that retry merely tells a failing
+ * source from a late one. */
+static uint64_t locked_due_at_ms(struct sources *sources, const struct sources_poll *poll,
+                                 const struct sources_part *part, uint64_t now_ms) {
+    if (part->attempt_count == 0) {
+        return 0;
+    }
+    if (!poll->is_awaited) {
+        return budget_has_surplus(&sources->budget, now_ms) ? part->last_at_ms : UINT64_MAX;
+    }
+    return budget_wait_ms(&sources->budget, poll->account, now_ms) == 0 ? part->due_at_ms
+                                                                        : part->last_at_ms;
 }
 
 /* Returns the poll that the source should serve now, or NULL and when to look again. */
@@ -121,8 +187,9 @@ static struct sources_poll *locked_next(const struct source *source, uint64_t *w
         if (poll->request.count == 0 || part->is_done || now_ms >= poll->deadline_at_ms) {
             continue;
         }
-        if (part->due_at_ms > now_ms) {
-            *wake_at_ms = part->due_at_ms < *wake_at_ms ? part->due_at_ms : *wake_at_ms;
+        const uint64_t due_at_ms = locked_due_at_ms(source->sources, poll, part, now_ms);
+        if (due_at_ms > now_ms) {
+            *wake_at_ms = due_at_ms < *wake_at_ms ? due_at_ms : *wake_at_ms;
         } else if (next == NULL || precedes(poll, next)) {
             next = poll;
         }
@@ -192,6 +259,7 @@ RC sources_init(struct sources **out, const struct sources_cfg *cfg, struct stat
     sources->count = cfg->list->count;
     sources->anchor.cfg = cfg->head;
     sources->halt.cfg = cfg->halt;
+    budget_init(&sources->budget, cfg->timers, clock_mono_ms());
     ASSERT(pthread_mutex_init(&sources->mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&sources->head_mutex, NULL) == 0);
     TRY(threads_cond_init(&sources->changed));

@@ -3,15 +3,17 @@
  * (docs/reference/chain-sources.md). All threads of a node share one object.
  *
  * Each source has one thread and one connection. A request goes to all sources, and returns as soon as
- * it is decided. The slower sources still respond, so that their faults are noticed. */
+ * it is decided. The slower sources still respond, so that their faults are noticed. A source that
+ * refuses requests is left out for a while. Every call is charged to an account of the budget. */
 #pragma once
 
+#include "ethereum/budget.h"
 #include "ethereum/halt.h"
 #include "ethereum/jsonrpc.h"
 
-#define SOURCES_CALL_COUNT_MAX 10 /* In one batch. Providers refuse longer ones. */
+#define SOURCES_CALL_COUNT_MAX 10 /* In one batch. */
 #define SOURCES_TIMEOUT_MS 10000u
-#define SOURCES_DETAIL_BYTES 200
+#define SOURCES_DETAIL_BYTES 280
 
 struct sources; /* Opaque. */
 
@@ -23,6 +25,7 @@ struct sources_cfg {
     uint64_t chain_id;
     struct head_cfg head;
     struct halt_cfg halt;
+    struct budget_cfg timers;
     uint64_t fault_hold_ms; /* A source's fault is reported for at least this long. */
     uint32_t answer_bytes_max;
     const char *const *custom_errors; /* As in struct jsonrpc_cfg. */
@@ -38,7 +41,12 @@ void sources_close(struct sources **sources);
 /* Like jsonrpc_send, for calls that name their block. A call without a majority gets an error, as if
  * from a server. Blocks for at most SOURCES_TIMEOUT_MS. UNAVAILABLE with *why if no majority responds;
  * TOO_BIG above SOURCES_CALL_COUNT_MAX calls; NOMEM. */
-RC sources_send(struct sources *sources, struct jsonrpc_batch *batch, struct status *why);
+RC sources_send(struct sources *sources, enum budget_account account, struct jsonrpc_batch *batch,
+                struct status *why);
+
+/* Like budget_wait_ms. Ask before a read that no timer demands. Returns 0 if sources is NULL. Never waits
+ * for the network. */
+uint32_t sources_wait_ms(struct sources *sources, enum budget_account account);
 
 struct sources_head {
     struct head head;
@@ -49,7 +57,8 @@ struct sources_head {
 };
 /* Finds the highest block on which a majority agrees, and checks its age. Blocks. UNAVAILABLE or
  * MALFORMED with *why, NOMEM. */
-RC sources_read_head(struct sources *sources, struct sources_head *out, struct status *why);
+RC sources_read_head(struct sources *sources, enum budget_account account, struct sources_head *out,
+                     struct status *why);
 /* If the last accepted head was that of a halt, returns the monotonic time until which the halt is
  * accepted. Otherwise returns 0, also if sources is NULL. Does not block. */
 uint64_t sources_halt_until_ms(const struct sources *sources);

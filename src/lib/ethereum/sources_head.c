@@ -3,6 +3,9 @@
 #include "base/clock.h"
 #include "ethereum/sources_internal.h"
 
+/* After this many failures in a row, the node's threads share two attempts in each refresh interval. */
+#define FAILURE_COUNT_MAX 4u
+
 /* One round of asking for the newest block. */
 struct round {
     struct head_instant at;
@@ -28,7 +31,6 @@ static RC run_round(struct sources *sources, enum sources_wait wait, struct roun
                     struct status *why) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     TRY(jsonrpc_batch_add(&batch, "eth_getBlockByNumber", json_pack("[s, b]", "latest", 0)));
-    TRY(jsonrpc_batch_add(&batch, "eth_chainId", json_array()));
     round->at.asked_mono_ms = clock_mono_ms();
     TRY(sources_collect(sources, &batch, wait, &round->newest, why));
     round->head = vote_head(&round->newest, sources, fetch_cb);
@@ -106,9 +108,20 @@ static RC read_head(struct sources *sources, struct sources_head *out, struct st
     return rc;
 }
 
-RC sources_read_head(struct sources *sources, struct sources_head *out, struct status *why) {
+RC sources_read_head(struct sources *sources, enum budget_account account, struct sources_head *out,
+                     struct status *why) {
     (void)pthread_mutex_lock(&sources->head_mutex);
-    const struct rc rc = read_head(sources, out, why);
+    if (sources->head_failure_count < FAILURE_COUNT_MAX ||
+        clock_mono_ms() >= sources->head_failed_until_ms) {
+        sources->head_account = account;
+        sources->head_why = (struct status){ 0 };
+        sources->head_rc = read_head(sources, out, &sources->head_why);
+        sources->head_failure_count =
+            sources->head_rc.err == E_OK ? 0 : sources->head_failure_count + 1;
+        sources->head_failed_until_ms = clock_mono_ms() + sources->cfg.timers.refresh_ms / 2;
+    }
+    const struct rc rc = sources->head_rc;
+    *why = sources->head_why;
     atomic_store(&sources->halt_until_ms, sources->halt.is_halted ? sources->halt.until_ms : 0);
     (void)pthread_mutex_unlock(&sources->head_mutex);
     return rc;

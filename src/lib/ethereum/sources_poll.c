@@ -27,7 +27,8 @@ static bool locked_has_ended(const struct sources *sources, const struct sources
         const bool is_ignored = wait != SOURCES_WAIT_ALL && sources->at[i].is_silent;
         is_done = is_done && (poll->parts[i].is_done || is_ignored);
     }
-    return is_done || clock_mono_ms() >= poll->deadline_at_ms || atomic_load(sources->cfg.stop);
+    return is_done || poll->is_futile || clock_mono_ms() >= poll->deadline_at_ms ||
+           atomic_load(sources->cfg.stop);
 }
 
 static void locked_free(struct sources *sources, struct sources_poll *poll) {
@@ -51,9 +52,19 @@ void sources_locked_sweep(struct sources *sources) {
     }
 }
 
+/* Leaves out the paused sources. If the others are no majority, they are not asked either. */
+static void locked_skip_paused(const struct sources *sources, struct sources_poll *poll) {
+    size_t paused_count = 0;
+    for (size_t i = 0; i < sources->count; i++) {
+        poll->parts[i].is_done = clock_mono_ms() < sources->at[i].paused_until_ms;
+        paused_count += poll->parts[i].is_done ? 1 : 0;
+    }
+    poll->is_futile = 2 * paused_count >= sources->count;
+}
+
 /* Takes a free slot, whose deadline is 0, or else the oldest poll that only slow sources still owe. */
-static RC locked_open(struct sources *sources, const struct jsonrpc_batch *batch,
-                      struct sources_poll **out) {
+static RC locked_open(struct sources *sources, enum budget_account account,
+                      const struct jsonrpc_batch *batch, struct sources_poll **out) {
     struct sources_poll *poll = NULL;
     ENSURE(batch->count <= SOURCES_CALL_COUNT_MAX, TOO_BIG);
     for (size_t i = 0; i < SOURCES_POLL_COUNT_MAX; i++) {
@@ -66,6 +77,8 @@ static RC locked_open(struct sources *sources, const struct jsonrpc_batch *batch
     locked_free(sources, poll);
     TRY(jsonrpc_batch_copy(&poll->request, batch));
     poll->is_awaited = true;
+    poll->account = account;
+    locked_skip_paused(sources, poll);
     poll->deadline_at_ms = clock_mono_ms() + SOURCES_TIMEOUT_MS;
     for (size_t i = 0; i < batch->count; i++) {
         poll->votes[i].count = sources->count;
@@ -176,14 +189,25 @@ static RC locked_answer(struct sources *sources, struct sources_poll *poll,
     return OK;
 }
 
-RC sources_send(struct sources *sources, struct jsonrpc_batch *batch, struct status *why) {
+uint32_t sources_wait_ms(struct sources *sources, enum budget_account account) {
+    if (sources == NULL) {
+        return 0;
+    }
+    (void)pthread_mutex_lock(&sources->mutex);
+    const uint32_t wait_ms = budget_wait_ms(&sources->budget, account, clock_mono_ms());
+    (void)pthread_mutex_unlock(&sources->mutex);
+    return wait_ms;
+}
+
+RC sources_send(struct sources *sources, enum budget_account account, struct jsonrpc_batch *batch,
+                struct status *why) {
     struct sources_poll *poll = NULL;
     *why = (struct status){ 0 };
     for (size_t i = 0; i < batch->count; i++) {
         ASSERT(ballot_rule_of(&batch->calls[i]) != BALLOT_NEWEST); /* Its median is one source's. */
     }
     (void)pthread_mutex_lock(&sources->mutex);
-    struct rc rc = locked_open(sources, batch, &poll);
+    struct rc rc = locked_open(sources, account, batch, &poll);
     if (poll != NULL) {
         rc = locked_answer(sources, poll, batch, why);
         locked_release(sources, poll);
@@ -196,7 +220,7 @@ RC sources_collect(struct sources *sources, const struct jsonrpc_batch *batch,
                    enum sources_wait wait, struct votes *out, struct status *why) {
     struct sources_poll *poll = NULL;
     (void)pthread_mutex_lock(&sources->mutex);
-    struct rc rc = locked_open(sources, batch, &poll);
+    struct rc rc = locked_open(sources, sources->head_account, batch, &poll);
     if (poll != NULL) {
         rc = locked_await(sources, poll, wait, why);
         *out = poll->votes[0];

@@ -159,7 +159,7 @@ static RC read_head(struct chain *chain, struct jsonrpc_batch *batch, struct sta
 static RC read_agreed_head(struct chain *chain, struct status *why) {
     struct sources_head agreed;
     chain->head_read_ms = chain->cfg.mono_ms();
-    TRY(sources_read_head(chain->cfg.sources, &agreed, why));
+    TRY(sources_read_head(chain->cfg.sources, chain->cfg.account, &agreed, why));
     chain->head = agreed.head;
     chain->base_fee_wei = agreed.base_fee_wei;
     chain->as_of_mono_ms = agreed.as_of_mono_ms;
@@ -252,7 +252,7 @@ static RC confirm_registration(struct chain *chain, uint64_t unix_s, bool *is_co
 
 struct instance_query {
     struct registry_question question;
-    bool is_confirmed;
+    bool *is_confirmed;
 };
 
 static RC read_instance(struct chain *chain, void *arg, struct status *why) {
@@ -265,22 +265,25 @@ static RC read_instance(struct chain *chain, void *arg, struct status *why) {
         *why = question->why;
         return question->rc;
     }
-    if (question->facts.found) {
+    if (question->facts.found && query->is_confirmed != NULL) {
         TRY(confirm_registration(chain, question->facts.instance.registered_unix_s,
-                                 &query->is_confirmed, why));
+                                 query->is_confirmed, why));
     }
     return OK;
 }
 
 RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
                        bool *is_confirmed, struct status *why) {
-    struct instance_query query = { .question = {
-                                        .wallet = *wallet, .facts = *facts, .is_whole = true } };
+    struct instance_query query = {
+        .question = { .wallet = *wallet, .facts = *facts, .is_whole = true },
+        .is_confirmed = is_confirmed
+    };
     *facts = (struct auth_facts){ 0 };
-    *is_confirmed = false;
+    if (is_confirmed != NULL) {
+        *is_confirmed = false;
+    }
     TRY(chain_run(chain, read_instance, &query, why));
     *facts = query.question.facts;
-    *is_confirmed = query.is_confirmed;
     return OK;
 }
 
@@ -448,7 +451,9 @@ static void set_defaults(struct registry_chain_cfg *cfg) {
 }
 
 static RC init_rpc(struct chain *chain, const char *url, struct status *why) {
+    const bool is_node = !chain->cfg.members_only && chain->cfg.observer == NULL;
     const struct jsonrpc_cfg cfg = { .url = url,
+                                     .has_long_batches = is_node,
                                      .connect_timeout_ms = chain->cfg.connect_timeout_ms,
                                      .timeout_ms = chain->cfg.timeout_ms,
                                      .total_ms = chain->cfg.total_ms,
@@ -498,6 +503,13 @@ static struct chain_registry *self_of(struct registry *registry) {
     return (struct chain_registry *)(void *)registry;
 }
 
+/* Returns the chain for one read. */
+static struct chain *chain_of(struct registry *registry) {
+    struct chain *chain = self_of(registry)->chain;
+    chain->cfg.account = registry->account;
+    return chain;
+}
+
 struct reading_query {
     const struct registry_reading *reading;
     bool has_results; /* The last server responded, if only with errors for some parts. */
@@ -525,7 +537,7 @@ static RC read_all_parts(struct chain *chain, void *arg, struct status *why) {
 
 static RC ops_read(struct registry *registry, const struct registry_reading *reading,
                    struct status *why) {
-    struct chain *chain = self_of(registry)->chain;
+    struct chain *chain = chain_of(registry);
     struct reading_query query = { .reading = reading };
     const struct rc rc = chain_run(chain, read_all_parts, &query, why);
     registry->rest_ms = chain_take_rest_ms(chain);
@@ -538,7 +550,7 @@ static RC ops_read(struct registry *registry, const struct registry_reading *rea
 
 static RC ops_check_signature(struct registry *registry, const struct registry_signed *what,
                               struct status *why) {
-    return chain_check_signature(self_of(registry)->chain, what, why);
+    return chain_check_signature(chain_of(registry), what, why);
 }
 
 struct app_query {
@@ -573,7 +585,7 @@ static RC read_app(struct chain *chain, void *arg, struct status *why) {
 static RC ops_read_app(struct registry *registry, uint64_t app_id, struct registry_app *out,
                        struct status *why) {
     struct app_query query = { app_id, out };
-    return chain_run(self_of(registry)->chain, read_app, &query, why);
+    return chain_run(chain_of(registry), read_app, &query, why);
 }
 
 static void ops_close(struct registry *registry) {
@@ -604,7 +616,7 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
                               uint8_t out[static CHAIN_MEASUREMENT_BYTES], struct status *why) {
     ASSERT(registry->ops->read == ops_read);
     struct version_query query = { .version_id = version_id };
-    TRY(chain_run(self_of(registry)->chain, read_version, &query, why));
+    TRY(chain_run(chain_of(registry), read_version, &query, why));
     memcpy(out, query.version.code_measurement.bytes, CHAIN_MEASUREMENT_BYTES);
     return OK;
 }
@@ -620,6 +632,7 @@ RC registry_chain_init(struct registry **out, const struct registry_chain_cfg *c
     AUTO(registry_close) struct registry *owner = &self->base;
     owner->ops = &ops;
     TRY(chain_init(&self->chain, cfg, why));
+    owner->sources = cfg->sources;
     owner->kms_app_id = cfg->kms_app_id;
     owner->refresh_ms = self->chain->cfg.refresh_ms;
     *out = owner;

@@ -56,16 +56,16 @@
 /* A slower call counts as this long, so that a long timeout does not postpone the next refresh. */
 #define CHAIN_BUSY_MS_MAX 5000u
 
-struct chain;   /* Opaque. */
-struct sources; /* ethereum/sources.h */
+struct chain; /* Opaque. */
 struct jsonrpc_observer;
 
 /* Limits that are 0 default to the constants above, and NULL clocks to those of base/clock.h. */
 struct registry_chain_cfg {
-    const char *rpc_url;       /* A list (ethereum/rpc_urls.h). Copied. */
-    struct sources *sources;   /* Read in place of rpc_url. Borrowed; may be NULL. */
-    struct chain_stops *stops; /* Borrowed; may be NULL. */
-    uint64_t chain_id;         /* Not 0. */
+    const char *rpc_url;         /* A list (ethereum/rpc_urls.h). Copied. */
+    struct sources *sources;     /* Read in place of rpc_url. Borrowed; may be NULL. */
+    enum budget_account account; /* Pays for the calls to the sources. */
+    struct chain_stops *stops;   /* Borrowed; may be NULL. */
+    uint64_t chain_id;           /* Not 0. */
     struct wallet nova_app_registry;
     struct wallet kms_registry;
     struct wallet kms_generations; /* Zero: none. */
@@ -131,7 +131,7 @@ struct chain_secret_hash {
 RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, struct status *why);
 /* Looks up a wallet at a new head: the node's own, or that of a peer that requests the master
  * secret. On input *facts holds the previous result or zeros; it is zero on error. *is_confirmed
- * is true if the instance's registration is confirmed. */
+ * is true if the instance's registration is confirmed; NULL saves the call that this needs. */
 RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
                        bool *is_confirmed, struct status *why);
 

@@ -136,11 +136,12 @@ static RC read_latest_version_id(struct chain *chain, struct chain_reads *reads,
     return rc.err == E_OK ? OK : chain_refuse(chain, rc, ABI_GET_APP, why);
 }
 
-static RC note_version(struct chain *chain, const struct chain_reads *reads, size_t idx,
+static RC note_version(struct chain *chain, struct chain_reads *reads, uint64_t id,
                        struct chain_versions *versions, struct status *why) {
     struct span data = SPAN_EMPTY;
     struct abi_version version = { 0 };
-    TRY(chain_reads_data(chain, reads, idx, &data, why));
+    const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id);
+    TRY(chain_read_one(chain, reads, &want, &data, why));
     struct rc rc = abi_decode_version(data, &version, why);
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, ABI_GET_VERSION, why);
@@ -154,30 +155,32 @@ static RC note_version(struct chain *chain, const struct chain_reads *reads, siz
     return OK;
 }
 
-/* Replaces *reads with the versions that follow after_id, up to latest_id, as far as one call holds them. */
-static RC read_some_versions(struct chain *chain, uint64_t after_id, uint64_t latest_id,
-                             struct chain_reads *reads, struct status *why) {
-    chain_reads_close(reads);
-    reads->block = chain->head;
+/* Adds the versions that follow after_id, up to latest_id, as far as one call holds them. */
+static RC want_versions(const struct chain *chain, uint64_t after_id, uint64_t latest_id,
+                        struct chain_reads *reads) {
     for (uint64_t id = after_id; id < latest_id && id - after_id < VERSION_COUNT_MAX; id++) {
         size_t idx = 0;
         const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id + 1);
         TRY(chain_reads_want(reads, &want, &idx));
     }
-    return chain_reads_make(chain, reads, why);
+    return OK;
 }
 
 static RC read_versions(struct chain *chain, void *arg, struct status *why) {
     struct chain_versions *versions = arg;
-    uint64_t latest_id = 0;
     versions->count = 0;
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
-    TRY(read_latest_version_id(chain, &reads, &latest_id, why));
-    for (uint64_t id = 0; id < latest_id && versions->count < 2; id += VERSION_COUNT_MAX) {
-        TRY(read_some_versions(chain, id, latest_id, &reads, why));
-        for (size_t i = 0; i < reads.count; i++) {
-            TRY(note_version(chain, &reads, i, versions, why));
+    TRY(want_versions(chain, 0, versions->latest_id, &reads));
+    TRY(read_latest_version_id(chain, &reads, &versions->latest_id, why));
+    for (uint64_t id = 0; id < versions->latest_id && versions->count < 2; id++) {
+        if (id % VERSION_COUNT_MAX == 0) {
+            TRY(want_versions(chain, id, versions->latest_id, &reads));
+        }
+        TRY(note_version(chain, &reads, id + 1, versions, why));
+        if ((id + 1) % VERSION_COUNT_MAX == 0) {
+            chain_reads_close(&reads);
+            reads.block = chain->head;
         }
     }
     return OK;

@@ -27,12 +27,14 @@ RC chain_check_final(struct chain *chain, struct generation_entry entry, struct 
 
 /* The versions of the KMS app that are not REVOKED. */
 struct chain_versions {
-    size_t count; /* Only the two lowest are listed. */
+    uint64_t latest_id; /* As of the last read, or 0. */
+    size_t count;       /* Only the two lowest are listed. */
     struct {
         uint64_t id;
         bool is_enrolled;
     } at[2];
 };
 /* Fills *versions at a recent head; it is not valid after an error. Revoked versions are read again each time,
- * because the app's owner can turn them into DEPRECATED ones. Two eth_calls for up to 512 versions. */
+ * because the app's owner can turn them into DEPRECATED ones. Zero it before the first read. The versions
+ * that the last read found share an eth_call with the app. */
 RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why);

@@ -49,6 +49,7 @@ struct chain {
     /* For chain_reads.c: what was learned about the server, and the time that it spent on reads. */
     uint64_t single_until_ms; /* Until then, assume that there is no Multicall3. */
     uint64_t few_until_ms;    /* Until then, assume that the server needs smaller calls. */
+    uint64_t whole_until_ms;  /* Until then, or a success, assume that smaller calls fail too. */
     uint64_t busy_ms;
     /* Limits learned from timeouts; 0 means none. */
     uint32_t slot_count_max; /* Storage slots in one eth_call. */

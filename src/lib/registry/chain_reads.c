@@ -15,12 +15,17 @@
 #define SLOT_COUNT_MAX 700u
 /* The limit after the server has rejected a full-sized call. */
 #define SLOT_COUNT_FEW 175u
+/* Chain sources prove nothing and charge for each call, so their calls are this many times larger. That is
+ * about 13 million gas, and holds a refresh together with all unknown wallets of one read. */
+#define SOURCES_SIZE_FACTOR 9u
 /* eth_calls in one request, which the light client runs concurrently: with and without
  * Multicall3. */
 #define GROUP_COUNT_MAX 8u
 #define SINGLE_COUNT_MAX 32u
 /* How long an observed limitation of the server is remembered. */
 #define LEARNT_MS 600000u
+/* How long chain sources are spared smaller calls after those have failed too. */
+#define WHOLE_MS 60000u
 /* A timeout divides the size of a request by this, and a response multiplies it by this at most. */
 #define RESIZE_FACTOR 4u
 
@@ -253,12 +258,31 @@ static RC take_many(struct chain *chain, struct chain_reads *reads, const struct
     return OK;
 }
 
+/* Returns true if smaller calls to chain sources may help these reads: they are many, or one is a list in
+ * that state. A list can be far longer than its estimate. */
+static bool may_be_too_large(const struct chain_reads *reads, enum chain_read_state state) {
+    uint64_t slot_count = 0;
+    for (size_t i = 0; i < reads->count; i++) {
+        if (reads->at[i].function == ABI_GET_ACTIVE_INSTANCES && reads->at[i].state == state) {
+            return true;
+        }
+        slot_count += reads->at[i].slot_count;
+    }
+    return slot_count > (uint64_t)SLOT_COUNT_FEW * SOURCES_SIZE_FACTOR;
+}
+
 /* Handles an eth_call that failed as a whole. Returns AGAIN if a smaller call might succeed. */
-static RC take_failure(struct chain *chain, const struct group *group,
-                       const struct jsonrpc_error *error, struct status *why) {
+static RC take_failure(struct chain *chain, const struct chain_reads *reads,
+                       const struct group *group, const struct jsonrpc_error *error,
+                       struct status *why) {
     uint64_t now_ms = chain->cfg.mono_ms();
     chain->has_head = false;
-    if (group->count > 1 && now_ms >= chain->few_until_ms) {
+    const bool may_help =
+        chain->cfg.sources == NULL ||
+        (now_ms >= chain->whole_until_ms && may_be_too_large(reads, CHAIN_READ_WANTED));
+    if (now_ms < chain->few_until_ms) {
+        chain->whole_until_ms = now_ms + WHOLE_MS;
+    } else if (group->count > 1 && may_help) {
         chain->few_until_ms = now_ms + LEARNT_MS;
         return ERR(AGAIN);
     }
@@ -290,7 +314,7 @@ static RC take_group(struct chain *chain, struct chain_reads *reads, const struc
         if (is_alone && first->function == ABI_GET_ACTIVE_INSTANCES) {
             return set_without(reads, first, CHAIN_READ_FAILED, error.message);
         }
-        return take_failure(chain, group, &error, why);
+        return take_failure(chain, reads, group, &error, why);
     }
     TRY(jsonrpc_batch_result(answer->batch, answer->idx, &result, why));
     TRY(take_data(chain, reads, result, &data, why));
@@ -372,6 +396,7 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
     bool is_few = now_ms < chain->few_until_ms;
     bool has_lists_alone = is_few || chain->slot_count_max != 0;
     uint32_t slot_max = limited(is_few ? SLOT_COUNT_FEW : SLOT_COUNT_MAX, chain->slot_count_max);
+    slot_max *= chain->cfg.sources != NULL ? SOURCES_SIZE_FACTOR : 1;
     uint32_t single_max = chain->cfg.sources != NULL ? SOURCES_CALL_COUNT_MAX : SINGLE_COUNT_MAX;
     size_t answer_max = limited(is_single ? single_max : GROUP_COUNT_MAX, chain->call_count_max);
     size_t count = 0;
@@ -439,6 +464,12 @@ static RC make_some(struct chain *chain, struct chain_reads *reads, struct statu
 RC chain_reads_make(struct chain *chain, struct chain_reads *reads, struct status *why) {
     while (reads->made_count < reads->count) {
         TRY(make_some(chain, reads, why));
+    }
+    chain->whole_until_ms = 0;
+    /* Its lists were short, so the failure was transient, and must not multiply the calls for LEARNT_MS. */
+    if (chain->cfg.sources != NULL && may_be_too_large(reads, CHAIN_READ_DONE) &&
+        !may_be_too_large(reads, CHAIN_READ_FAILED)) {
+        chain->few_until_ms = 0;
     }
     return OK;
 }

@@ -70,8 +70,9 @@ static RC send_to_server(struct chain *chain, struct jsonrpc_batch *batch, struc
 
 RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why) {
     chain->sent_at_ms = chain->cfg.mono_ms();
-    const struct rc rc = chain->cfg.sources != NULL ? sources_send(chain->cfg.sources, batch, why)
-                                                    : send_to_server(chain, batch, why);
+    const struct rc rc = chain->cfg.sources != NULL
+                             ? sources_send(chain->cfg.sources, chain->cfg.account, batch, why)
+                             : send_to_server(chain, batch, why);
     chain->has_head = chain->has_head && rc.err == E_OK;
     return rc;
 }

@@ -8,6 +8,7 @@
 #include "auth_base/facts.h"
 #include "auth_base/rules.h"
 #include "base/status.h"
+#include "ethereum/budget.h"
 
 /* The most members that a node tracks. The registry may list more: every start of a node
  * registers an instance, which stays active until somebody stops it. */
@@ -79,6 +80,7 @@ struct registry_app {
 };
 
 struct registry;
+struct sources; /* ethereum/sources.h */
 
 /* The functions that a source implements. A returned error concerns the whole request, and *why
  * says what was wrong and where. */
@@ -103,6 +105,8 @@ struct registry {
     /* Set by each read: the time that its calls took together. Callers that can wait pause for at
      * least that long, to spare the upstream server. */
     uint32_t rest_ms;
+    struct sources *sources;     /* Whose budget its reads use. Borrowed; NULL if there is none. */
+    enum budget_account account; /* Pays for the next read. The caller sets it. */
 };
 
 /* ---- Queries ---- */

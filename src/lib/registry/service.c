@@ -24,8 +24,10 @@
  * wallets, and the light client's upstream server must keep serving the refreshes. */
 #define LOOKUP_TIME_FACTOR 3u
 #define LOOKUP_COST_MS_MAX 120000u
-/* After a failure the next round comes after refresh_ms divided by this. */
+/* After a failure the next round comes after refresh_ms divided by this, if the budget allows. */
 #define FAILED_DIVISOR 5
+/* How often the thread looks whether the chain sources' budget has credit again. */
+#define CREDIT_POLL_MS 250u
 
 static struct question *question_of(struct auth_node *node) {
     return (struct question *)(void *)node;
@@ -136,6 +138,21 @@ static void locked_take_in_use(struct registry_service *service, uint64_t now_ms
         service->asked[(service->whole_turn + i) % count]->is_whole = true;
     }
     service->whole_turn += REGISTRY_WHOLE_COUNT;
+}
+
+/* Chain sources are read rarely during a flood, so a queue of unknown wallets also gets the places that the
+ * other one leaves. */
+static void locked_take_waiting(struct registry_service *service) {
+    const size_t rpc_count = service->waiting[REGISTRY_UNKNOWN].count;
+    const size_t http_count = service->waiting[REGISTRY_UNKNOWN_HTTP].count;
+    const size_t shorter_count = rpc_count < http_count ? rpc_count : http_count;
+    const bool has_spare = service->source->sources != NULL && shorter_count < TAKEN_COUNT_MAX;
+    const size_t count_max = TAKEN_COUNT_MAX + (has_spare ? TAKEN_COUNT_MAX - shorter_count : 0);
+    for (size_t i = 0; i < REGISTRY_URGENCY_COUNT; i++) {
+        for (size_t k = 0; k < count_max && service->waiting[i].head != NULL; k++) {
+            locked_take(service, service->waiting[i].head);
+        }
+    }
 }
 
 static void locked_count_failure(struct registry_service *service, const struct status *why) {
@@ -266,18 +283,24 @@ static void ask_source(struct registry_service *service, bool is_round, struct r
     status_complete(&out->members_why, out->members_rc);
 }
 
+static bool locked_is_member(const struct registry_service *service, const struct wallet *wallet) {
+    for (size_t i = 0; i < service->members->count; i++) {
+        if (wallet_equal(&service->members->at[i].wallet, wallet)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Brings the next round forward if an untracked KMS instance has connected. It is alive and may
  * have data that this node needs, and the next member list will include it. */
 static void locked_note_newcomer(struct registry_service *service,
                                  const struct question *question) {
     if (auth_judge(&question->asked.facts, AUTH_PEER, service->source->kms_app_id) !=
-        AUTH_VERDICT_PERMITTED) {
+            AUTH_VERDICT_PERMITTED ||
+        locked_is_member(service, &question->node.wallet) ||
+        !registry_service_has_credit(service, BUDGET_REFRESH)) {
         return;
-    }
-    for (size_t i = 0; i < service->members->count; i++) {
-        if (wallet_equal(&service->members->at[i].wallet, &question->node.wallet)) {
-            return;
-        }
     }
     uint64_t earliest_ms = clock_mono_ms() + service->source->rest_ms;
     service->round_ms = earliest_ms < service->round_ms ? earliest_ms : service->round_ms;
@@ -286,7 +309,8 @@ static void locked_note_newcomer(struct registry_service *service,
 static void locked_plan_round(struct registry_service *service, uint64_t asked_ms, bool is_good) {
     uint32_t refresh_ms = service->cfg.refresh_ms;
     uint64_t earliest_ms = clock_mono_ms() + service->source->rest_ms;
-    uint64_t next_ms = asked_ms + (is_good ? refresh_ms : refresh_ms / FAILED_DIVISOR + 1);
+    const bool is_early = !is_good && registry_service_has_credit(service, BUDGET_REFRESH);
+    uint64_t next_ms = asked_ms + (is_early ? refresh_ms / FAILED_DIVISOR + 1 : refresh_ms);
     service->round_ms = next_ms > earliest_ms ? next_ms : earliest_ms;
 }
 
@@ -300,9 +324,11 @@ static void locked_pay(struct registry_service *service, enum registry_urgency u
 }
 
 /* Reads the queued wallets. A round also reads the member list and all wallets in use. */
-static void locked_read(struct registry_service *service, bool is_round) {
+static void locked_read(struct registry_service *service, enum budget_account account) {
+    const bool is_round = account == BUDGET_REFRESH;
     struct result result = { 0 };
     uint64_t asked_ms = clock_mono_ms();
+    service->source->account = account;
     service->taken_count = 0;
     if (is_round) {
         locked_take_in_use(service, asked_ms);
@@ -311,10 +337,8 @@ static void locked_read(struct registry_service *service, bool is_round) {
     bool has_part[REGISTRY_URGENCY_COUNT] = { 0 };
     for (size_t i = 0; i < REGISTRY_URGENCY_COUNT; i++) {
         has_part[i] = service->waiting[i].count > 0 && !is_round;
-        for (size_t k = 0; k < TAKEN_COUNT_MAX && service->waiting[i].head != NULL; k++) {
-            locked_take(service, service->waiting[i].head);
-        }
     }
+    locked_take_waiting(service);
     service->stats.read_count++;
     service->stats.lookup_count += service->taken_count;
     (void)pthread_mutex_unlock(&service->lock);
@@ -376,12 +400,16 @@ static void locked_step(struct registry_service *service) {
     if (service->held.head != NULL) {
         locked_answer_held(service);
     } else if (now_ms >= service->round_ms) {
-        locked_read(service, true);
+        locked_read(service, BUDGET_REFRESH);
     } else if (ready_ms != UINT64_MAX && now_ms < service->failed_until_ms) {
         locked_answer_failed(service);
-    } else if (ready_ms <= now_ms) {
-        locked_read(service, false);
+    } else if (service->waiting[REGISTRY_REFRESH].count > 0 &&
+               registry_service_has_credit(service, BUDGET_KNOWN)) {
+        locked_read(service, BUDGET_KNOWN);
+    } else if (ready_ms <= now_ms && registry_service_has_credit(service, BUDGET_UNKNOWN)) {
+        locked_read(service, BUDGET_UNKNOWN);
     } else if (!registry_service_check_next(service)) {
+        ready_ms = service->source->sources != NULL ? now_ms + CREDIT_POLL_MS : ready_ms;
         threads_wait_until(&service->wake, &service->lock,
                            ready_ms < service->round_ms ? ready_ms : service->round_ms);
     }
@@ -534,12 +562,33 @@ static bool is_less_urgent(const struct registry_service *service, const struct 
     return false;
 }
 
+/* With a budget, members and permitted wallets must not wait with the wallets that anybody can present, and a
+ * revoked wallet that stays connected must not use their account. question may be NULL. */
+static enum registry_urgency locked_rank(const struct registry_service *service,
+                                         const struct wallet *wallet,
+                                         const struct question *question,
+                                         enum registry_urgency urgency) {
+    if (service->source->sources == NULL) {
+        return urgency;
+    }
+    /* The source owns the facts of a question that is in no list. */
+    if (question == NULL || question->node.list == NULL || !question->has_facts) {
+        return locked_is_member(service, wallet) ? REGISTRY_REFRESH : urgency;
+    }
+    if (auth_judge(&question->asked.facts, AUTH_CALLER, 0) == AUTH_VERDICT_PERMITTED ||
+        locked_is_member(service, wallet)) {
+        return REGISTRY_REFRESH;
+    }
+    return urgency == REGISTRY_REFRESH ? REGISTRY_UNKNOWN : urgency;
+}
+
 static RC locked_ask(struct registry_service *service, const struct wallet *wallet,
                      enum registry_urgency urgency, struct registry_asker asker) {
     uint64_t now_ms = clock_mono_ms();
     struct question *question = question_of(auth_table_find(&service->table, wallet));
     bool is_idle = question == NULL || question->node.list == &service->answered;
     bool is_held = question != NULL && is_idle && is_enough(service, question, now_ms);
+    urgency = locked_rank(service, wallet, question, urgency);
     bool has_capacity = locked_has_capacity(service, urgency);
     ENSURE(!is_idle || is_held || has_capacity, QUOTA);
     ENSURE(is_idle || question->asker_count < REGISTRY_SERVICE_ASKER_COUNT_MAX, QUOTA);

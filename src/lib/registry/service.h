@@ -6,7 +6,8 @@
  * The service prefetches. Every refresh_ms it reads the member list and all wallets in use in a
  * single request, because a source can look up a thousand wallets for the cost of one. Lookups
  * are served from these results, and recent askers are notified when a wallet changes. Only
- * wallets that were not requested recently are read on demand. */
+ * wallets that were not requested recently are read on demand. If the chain sources' budget
+ * (ethereum/budget.h) allows no such read, they join the next one. */
 #pragma once
 
 #include "base/siphash.h"

@@ -2,6 +2,7 @@
 /* The part of the registry service that looks up the owners of apps and verifies owners' signatures. */
 #include "base/clock.h"
 #include "crypto/eth.h"
+#include "ethereum/sources.h"
 #include "registry/service_state.h"
 
 /* Anybody can own an app with a contract that is slow to call. Its gas is therefore limited, and after a burst
@@ -12,19 +13,28 @@
 
 /* ---- The registry thread ---- */
 
+bool registry_service_has_credit(const struct registry_service *service,
+                                 enum budget_account account) {
+    return sources_wait_ms(service->source->sources, account) == 0;
+}
+
 bool registry_service_check_next(struct registry_service *service) {
     struct registry *source = service->source;
-    struct registry_check *check = registry_checks_next(&service->checks);
+    struct registry_check *check = registry_service_has_credit(service, BUDGET_OWNER)
+                                       ? registry_checks_next(&service->checks)
+                                       : NULL;
     struct registry_app app = { 0 };
     struct status why = { 0 };
     const uint64_t began_ms = clock_mono_ms();
     const bool is_for_app = check == NULL;
-    if (is_for_app && service->apps_paid_until_ms <= began_ms + APP_BURST_MS) {
+    if (is_for_app && service->apps_paid_until_ms <= began_ms + APP_BURST_MS &&
+        registry_service_has_credit(service, BUDGET_APPS)) {
         check = registry_checks_next(&service->app_checks);
     }
     if (check == NULL) {
         return false;
     }
+    source->account = is_for_app ? BUDGET_APPS : BUDGET_OWNER;
     (void)pthread_mutex_unlock(&service->lock);
     struct rc rc = check->app_id == 0 ? source->ops->check_signature(source, &check->what, &why)
                                       : source->ops->read_app(source, check->app_id, &app, &why);

@@ -72,6 +72,9 @@ struct registry_service {
     struct registry_service_stats stats;
 };
 
+/* Returns true if the chain sources' budget allows a read, or if there is no such budget. */
+bool registry_service_has_credit(const struct registry_service *service,
+                                 enum budget_account account);
 /* Makes one pending check. The registry thread calls it with the lock held, which it releases meanwhile.
- * Returns false if no check is pending. */
+ * Returns false if no check is pending, or the budget allows none. */
 bool registry_service_check_next(struct registry_service *service);

@@ -107,6 +107,14 @@ RC registry_checks_ask_app(struct registry_checks *checks, uint64_t app_id, uint
 }
 
 struct registry_check *registry_checks_next(struct registry_checks *checks) {
+    /* Forged signatures must not make an accepted signature of the cluster's owner expire. */
+    for (size_t i = 0; i < REGISTRY_CHECK_COUNT; i++) {
+        struct registry_check *check = &checks->at[i];
+        const bool is_for_cluster = check->app_id == 0 && check->what.gas_max == 0;
+        if (check->is_pending && is_for_cluster && check->until_ms != 0) {
+            return check;
+        }
+    }
     for (size_t i = 0; i < REGISTRY_CHECK_COUNT; i++) {
         checks->turn = (checks->turn + 1) % REGISTRY_CHECK_COUNT;
         if (checks->at[checks->turn].is_pending) {

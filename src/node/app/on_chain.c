@@ -355,6 +355,8 @@ static RC open_sources(const struct node_config *config, atomic_bool *stop, stru
                        struct status *why) {
     const struct registry_chain_cfg chain = config_chain(config, stop);
     const uint64_t refresh_ms = config->registry_refresh_s * 1000;
+    const uint64_t tick_ms = config->tick_s * 1000;
+    const uint64_t tick_ms_max = config->registry_cache_ttl_s * 1000 / 2; /* As in bootstrap_cfg. */
     struct sources_cfg cfg = {
         .list = &config->sources,
         .ca_pem = config->source_cas,
@@ -362,6 +364,7 @@ static RC open_sources(const struct node_config *config, atomic_bool *stop, stru
         .head = { chain.head_stall_ms, chain.head_skew_ms, CHAIN_REORG_MS },
         /* While the chain catches up, a head is dated by the previous refresh, or the one before. */
         .halt = { config->halt_s * 1000, chain.head_stall_ms + 2 * refresh_ms },
+        .timers = { refresh_ms, tick_ms < tick_ms_max ? tick_ms : tick_ms_max },
         .fault_hold_ms = 3 * refresh_ms,
         .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES,
         .custom_errors = abi_contract_errors,

@@ -14,6 +14,7 @@
 #include "cluster/secret_text.h"
 #include "crypto/envelope_label.h"
 #include "crypto/random.h"
+#include "ethereum/sources.h"
 #include "features/approval/admission.h"
 #include "keys/generations.h"
 #include "odyn/lease.h"
@@ -22,6 +23,7 @@
 /* The most that attestation may delay a request, including the waits for the requests ahead of it and
  * for the same member's previous requests. A joining node makes one for each generation. */
 #define ATTESTATION_WAIT_MS_MAX 400u
+#define REFUSED_COUNT_MAX 16u
 
 struct share {
     struct share_cfg cfg;
@@ -30,6 +32,8 @@ struct share {
     uint64_t waited_ms;       /* Likewise. For attestation; see ATTESTATION_WAIT_MS_MAX. */
     struct wallet waited_for; /* Likewise. The latest requester. */
     bool was_idle;            /* Likewise. The queue has been empty since that request. */
+    /* Likewise. The latest members that were not admitted, by instance id modulo the count. */
+    struct auth_instance refused[REFUSED_COUNT_MAX];
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -78,6 +82,27 @@ static void check_attestation(struct share *share, const struct auth_instance *r
     share->waited_ms += clock_mono_ms() - started_at_ms;
 }
 
+/* Keeps hand-overs within the chain sources' budget. A member may ask for days before its code is approved. */
+static bool may_read(struct share *share, const struct share_question *ask,
+                     struct share_answer *answer) {
+    if (share->cfg.chain.sources == NULL) {
+        return true;
+    }
+    for (size_t i = 0; i < REFUSED_COUNT_MAX; i++) {
+        if (wallet_equal(&share->refused[i].wallet, &ask->wallet) &&
+            admission_refuses(share->cfg.admission, &share->refused[i], ask->wanted_hash,
+                              &answer->why)) {
+            return false;
+        }
+    }
+    if (sources_wait_ms(share->cfg.chain.sources, BUDGET_HAND_OVER) > 0) {
+        refuse(answer, STATUS_UNAVAILABLE,
+               "too many requests for secrets are being checked on chain; try again");
+        return false;
+    }
+    return true;
+}
+
 /* Reads the registry at the chain's head for each request, so that a member that was just removed
  * gets nothing. The registration must also be confirmed, so that a reorganization cannot undo
  * it. */
@@ -86,6 +111,9 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
     struct status why;
     struct auth_facts facts = { 0 };
     bool is_confirmed = false;
+    if (!may_read(share, ask, answer)) {
+        return false;
+    }
     struct rc rc = chain_read_instance(share->chain, &ask->wallet, &facts, &is_confirmed, &why);
     if (rc.err != E_OK) {
         status_complete(&why, rc);
@@ -114,8 +142,12 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         return false;
     }
     check_attestation(share, &facts.instance);
-    return admission_may_give(share->cfg.admission, &facts.instance, ask->wanted_hash,
-                              &answer->why);
+    if (!admission_may_give(share->cfg.admission, &facts.instance, ask->wanted_hash,
+                            &answer->why)) {
+        share->refused[facts.instance.id % REFUSED_COUNT_MAX] = facts.instance;
+        return false;
+    }
+    return true;
 }
 
 /* Returns why the requester may not have a later generation, or NULL. */
@@ -286,6 +318,7 @@ void share_stats(struct share *share, struct share_stats *out) {
 /* ---- Lifecycle ---- */
 
 static RC open_chain(struct share *share, struct status *why) {
+    share->cfg.chain.account = BUDGET_HAND_OVER;
     return chain_init(&share->chain, &share->cfg.chain, why);
 }
 

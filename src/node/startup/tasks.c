@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/url.h"
+#include "ethereum/sources.h"
 #include "formats/origin_claim.h"
 #include "keys/named.h"
 #include "odyn/lease.h"
@@ -292,8 +293,8 @@ static void probe_others(struct tasks *tasks) {
 static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
     const struct node_config *config = tasks->cfg.config;
     struct auth_facts *facts = &tasks->facts;
-    bool is_confirmed = false; /* Unused here: the member that sends the secret checks it. */
-    TRY(chain_read_instance(tasks->chain, &tasks->wallet, facts, &is_confirmed, &tasks->why));
+    /* The member that sends the secret checks that the registration is confirmed. */
+    TRY(chain_read_instance(tasks->chain, &tasks->wallet, facts, NULL, &tasks->why));
     enum auth_verdict verdict = auth_judge(facts, AUTH_PEER, config->kms_app_id);
     explain_entry(tasks, verdict);
     if (tasks->cfg.recovery != NULL) {
@@ -469,6 +470,11 @@ void tasks_do(struct tasks *tasks, const struct bootstrap_action *action,
     *event = (struct bootstrap_event){ .task = action->task, .ticket = action->ticket };
     struct rc rc = run(tasks, action, event);
     event->rest_ms = chain_take_rest_ms(tasks->chain);
+    if (action->task == BOOTSTRAP_MEMBERSHIP || action->task == BOOTSTRAP_HASH ||
+        action->task == BOOTSTRAP_SEND_TX || action->task == BOOTSTRAP_CHECK_TX) {
+        const uint32_t wait_ms = sources_wait_ms(tasks->cfg.chain.sources, BUDGET_NODE);
+        event->rest_ms = wait_ms > event->rest_ms ? wait_ms : event->rest_ms;
+    }
     if (rc.err == E_OK) {
         return;
     }

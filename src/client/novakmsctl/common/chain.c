@@ -52,7 +52,14 @@ static void failed_cb(const char *url, const struct status *why) {
     (void)pthread_mutex_unlock(&failed_lock);
 }
 
-static const struct jsonrpc_observer observer = { failed_cb, has_failed_cb };
+static void limited_cb(const struct status *why) {
+    static atomic_bool has_warned;
+    if (!atomic_exchange(&has_warned, true)) {
+        ctl_warn("warning: waiting for the RPC server's rate limit: %s.", why->text);
+    }
+}
+
+const struct jsonrpc_observer ctl_chain_observer = { failed_cb, has_failed_cb, limited_cb };
 
 /* ---- Halts ---- */
 
@@ -79,7 +86,7 @@ bool ctl_chain_take_halt(void) {
 /* ---- Readers of the registry ---- */
 
 static void adjust(struct registry_chain_cfg *cfg) {
-    cfg->observer = &observer;
+    cfg->observer = &ctl_chain_observer;
     cfg->accept_old_head_cb = halt_s_max != 0 ? old_head_cb : NULL;
     cfg->old_head_s_max = halt_s_max;
     DEFAULT(cfg->timeout_ms, timeout_ms);
@@ -171,7 +178,7 @@ RC ctl_rpc_run(const struct cli_where *where, const struct ctl_rpc_task *task, s
                                      .attempt_count_max = CHAIN_RPC_ATTEMPT_COUNT,
                                      .backoff_ms = CHAIN_RPC_BACKOFF_MS,
                                      .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES,
-                                     .observer = &observer };
+                                     .observer = &ctl_chain_observer };
     struct attempt attempt = { .task = task, .chain_id = *task->chain_id };
     AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
     TRY(jsonrpc_init(&rpc, &cfg, why));

@@ -35,3 +35,6 @@ struct ctl_rpc_task {
 RC ctl_rpc_run(const struct cli_where *where, const struct ctl_rpc_task *task, struct status *why);
 /* Returns true if a URL of the list is more than a host and a port. */
 bool ctl_rpc_may_have_api_key(const char *urls);
+
+/* Reports failed servers on standard error, and makes a client wait out a rate limit. Any thread. */
+extern const struct jsonrpc_observer ctl_chain_observer;

@@ -58,6 +58,9 @@ bool admission_knows(struct admission *admission, const struct wallet *wallet);
  * PERMISSION_DENIED or UNAVAILABLE. Blocks for some seconds at most. Accepts NULL. */
 bool admission_may_give(struct admission *admission, const struct auth_instance *member,
                         const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
+/* Returns true, with *why, if admission_may_give would refuse. It admits nobody, so *member may be outdated. */
+bool admission_refuses(struct admission *admission, const struct auth_instance *member,
+                       const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
 /* Writes the admitted members to send with the secret that has this hash. Returns their number. */
 size_t admission_list(struct admission *admission, const uint8_t hash[static KEYS_HASH_BYTES],
                       struct wallet out[static ADMISSION_LIST_COUNT_MAX]);

@@ -83,8 +83,9 @@ static bool judge_cb(void *ctx, const struct approval_request *request, struct s
     return approval_may_give(&ledger.rules, request, why);
 }
 
-bool admission_may_give(struct admission *admission, const struct auth_instance *member,
-                        const uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+static bool judge_fetch(struct admission *admission, const struct auth_instance *member,
+                        const uint8_t hash[static KEYS_HASH_BYTES], bool admits,
+                        struct status *why) {
     struct admission *a = admission;
     struct approval_request request = { 0 };
     struct admission_view view;
@@ -113,10 +114,20 @@ bool admission_may_give(struct admission *admission, const struct auth_instance 
         *why = refusal;
         return false;
     }
-    if (verdict == APPROVAL_ADMIT) {
+    if (verdict == APPROVAL_ADMIT && admits) {
         const bool is_same_code = approval_is_same_code(&request.giver, &request.requester);
         admission_add(a, &member->wallet, &view.standing, is_same_code ? "same_code" : "approval");
         admission_record(a, &view, &member->wallet);
     }
     return true;
+}
+
+bool admission_may_give(struct admission *admission, const struct auth_instance *member,
+                        const uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+    return judge_fetch(admission, member, hash, true, why);
+}
+
+bool admission_refuses(struct admission *admission, const struct auth_instance *member,
+                       const uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+    return !judge_fetch(admission, member, hash, false, why);
 }

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/threads.h"
+#include "ethereum/sources.h"
 #include "features/rotation/internal.h"
 #include "state/stranded.h"
 
@@ -14,12 +15,17 @@
 #define POLL_IDLE_MS 2000u
 /* The shortest pause between two reads that nobody waits for. */
 #define READ_MS_MIN 1000u
-/* Any client can make the node watch the versions, so those reads rest longer. */
-#define WATCH_MS 30000u
-#define WATCH_REST_FACTOR 4u
+/* The pause in a wait that may take days: for a multisig's append, or for the end of a failure. */
+#define READ_MS_PATIENT 10000u
+#define VERSIONS_REST_FACTOR 4u
 
 static uint64_t max_of(uint64_t a, uint64_t b) {
     return a > b ? a : b;
+}
+
+static uint64_t pause_ms_of(const struct rotator *self, bool is_waiting) {
+    const uint64_t tick_ms = self->network.tick_ms;
+    return is_waiting && tick_ms > READ_MS_PATIENT ? READ_MS_PATIENT : tick_ms;
 }
 
 /* ---- The contract ---- */
@@ -110,6 +116,7 @@ static void locked_read(struct rotator *self) {
     const struct rc rc = read_contract(self, root, awaited, fresh_until_ms, &why);
     self->read_at_ms = clock_mono_ms();
     self->rest_ms = chain_take_rest_ms(self->chain);
+    self->budget_wait_ms = sources_wait_ms(self->network.chain.sources, BUDGET_NODE);
     (void)pthread_mutex_lock(&self->mutex);
     if (rc.err != E_OK) {
         char contract[WALLET_TEXT_BYTES];
@@ -173,18 +180,19 @@ static struct needs locked_needs(struct rotator *self) {
     return needs;
 }
 
-/* Returns the pause after the last read. A multisig may take days to append, so that wait is gentle. */
+/* Returns the pause after the last read. */
 static uint64_t locked_read_pause_ms(const struct rotator *self, const struct needs *needs) {
     bool is_urgent = needs->has_provisional || self->seen.confirmed_count < self->seen.latest.count;
     for (const struct rotator_member *m = self->members; m != NULL; m = m->next) {
         is_urgent = is_urgent || (m->is_trusted && m->entry_count != self->confirmed.count);
     }
+    const bool has_sources = self->network.chain.sources != NULL;
+    const bool is_waiting = needs->awaits_append || self->failure.text[0] != '\0';
     if (is_urgent) {
         return max_of(READ_MS_MIN, self->rest_ms);
     }
-    const bool is_busy =
-        needs->awaits_append || needs->is_incomplete || self->failure.text[0] != '\0';
-    return max_of(is_busy ? READ_MS_MIN : self->network.tick_ms, 2 * self->rest_ms);
+    const bool is_busy = needs->is_incomplete || (is_waiting && !has_sources);
+    return max_of(is_busy ? READ_MS_MIN : pause_ms_of(self, is_waiting), 2 * self->rest_ms);
 }
 
 /* ---- Versions ---- */
@@ -255,12 +263,15 @@ static void locked_read_versions(struct rotator *self) {
     locked_list_members(self);
 }
 
-static bool locked_are_versions_due(const struct rotator *self) {
-    const uint64_t now_ms = clock_mono_ms();
-    const bool is_watched = self->watched_at_ms != 0 && now_ms - self->watched_at_ms < WATCH_MS;
+/* The versions are read right after the contract, at the same head. The owner must learn of a new version
+ * before the append. */
+static bool locked_are_versions_due(const struct rotator *self, const struct needs *needs) {
+    const uint64_t pause_ms =
+        pause_ms_of(self, needs->is_rotating || self->versions_failure.text[0] != '\0');
     return self->versions_at_ms == 0 ||
-           now_ms - self->versions_at_ms >= max_of(is_watched ? READ_MS_MIN : self->network.tick_ms,
-                                                   WATCH_REST_FACTOR * self->versions_rest_ms);
+           self->read_at_ms >=
+               self->versions_at_ms +
+                   max_of(pause_ms / 2, VERSIONS_REST_FACTOR * self->versions_rest_ms);
 }
 
 /* ---- Rotating ---- */
@@ -355,7 +366,8 @@ static void locked_step(struct rotator *self) {
     const struct needs needs = locked_needs(self);
     if (self->asked_count > self->answered_count ||
         (self->has_awaited &&
-         clock_mono_ms() - self->read_at_ms >= locked_read_pause_ms(self, &needs))) {
+         clock_mono_ms() - self->read_at_ms >=
+             max_of(locked_read_pause_ms(self, &needs), self->budget_wait_ms))) {
         locked_read(self);
     }
     if (!needs.has_root) {
@@ -366,7 +378,7 @@ static void locked_step(struct rotator *self) {
     locked_follow_members(self, &needs);
     if (self->order.number != 0 && self->order.failed_at_ms == 0) {
         locked_take_order(self);
-    } else if (!needs.is_incomplete && locked_are_versions_due(self)) {
+    } else if (!needs.is_incomplete && locked_are_versions_due(self, &needs)) {
         locked_read_versions(self);
     }
 }

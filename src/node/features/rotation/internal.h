@@ -51,6 +51,7 @@ struct rotator {
     uint64_t rest_ms;             /* The pause that it earned (chain_take_rest_ms). */
     uint64_t versions_at_ms;      /* The same for the versions. */
     uint64_t versions_rest_ms;
+    uint64_t budget_wait_ms; /* What the chain sources' budget demanded after that read. */
     uint64_t polled_at_ms;
 
     pthread_mutex_t mutex; /* Guards the rest. */
@@ -69,7 +70,6 @@ struct rotator {
     struct rotator_member *members;
     uint64_t version_id;
     struct status obstacle; /* From the versions and the members. */
-    uint64_t watched_at_ms; /* When a client last asked for the obstacle. */
     struct rotator_order order;
     struct {
         uint32_t newest;

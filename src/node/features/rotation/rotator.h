@@ -6,7 +6,7 @@
  *
  * Any thread may call these functions, except that one thread calls _init, _start, _stop and _close.
  *
- * In each tick (KMS_NODE_TICK_SECONDS), KMSGenerations costs one eth_call, and the KMS app's versions two
+ * In each tick (KMS_NODE_TICK_SECONDS), KMSGenerations costs one eth_call, and the KMS app's versions one
  * more. While an append is expected or unconfirmed, the node reads the contract every few seconds. */
 #pragma once
 

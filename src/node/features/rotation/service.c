@@ -101,7 +101,6 @@ static RC locked_describe(struct request *q, Novakms__V1__GetRotationResponse *o
         return OK;
     }
     struct rotator_pending pending;
-    self->watched_at_ms = clock_mono_ms();
     (void)rotator_locked_may_rotate(self, &q->why);
     out->obstacle = q->why.text;
     rotator_locked_pending(self, &pending);

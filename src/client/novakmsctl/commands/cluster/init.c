@@ -96,7 +96,7 @@ static enum ctl_exit change_sources(const struct ctl_options *o, const struct di
     }
     printf("The build has %zu chain sources. %s.\n", list->count,
            d->folder != NULL
-               ? "Upgrade to apply them (docs/operators/plain-nitro.md)"
+               ? "Upgrade to apply them (docs/operators/upgrade.md)"
                : "Review it with `git diff`, commit it, and upgrade (docs/operators/upgrade.md)");
     ctl_protections_print(&protections);
     return CTL_DONE;

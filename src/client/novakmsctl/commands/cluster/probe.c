@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Probes chain sources (probe.h). It reads each source's head, and then samples the same two blocks from all. */
+/* Probes chain sources (probe.h). It reads each source's head, and then samples the same block from all. */
 #include "novakmsctl/commands/cluster/probe.h"
 
 #include <inttypes.h>
@@ -10,13 +10,13 @@
 #include "base/text.h"
 #include "ethereum/head.h"
 #include "ethereum/jsonrpc.h"
+#include "novakmsctl/common/chain.h"
 #include "novakmsctl/common/output.h"
 #include "registry/chain.h"
 #include "registry/contracts.h"
 
 #define HEAD_AGE_S_MAX 30u /* The default of HEAD_STALL_SECONDS. */
-#define BATCH_CALL_COUNT 10u
-#define DEPTH_BLOCKS 64u /* About twice the default confirmations, with Base's 200 ms blocks. */
+#define DEPTH_BLOCKS 48u   /* The default confirmations take 35 of Base's 200 ms blocks. */
 #define ATTEMPT_COUNT 4u
 #define PAUSE_MS 700u
 
@@ -31,7 +31,6 @@ struct probe {
     struct jsonrpc *rpc;
     struct head head;
     struct sample recent;
-    struct sample older;
     struct rc rc;
     struct status why;
 };
@@ -75,13 +74,14 @@ static RC read_state(struct probe *p, size_t count, struct sample *sample) {
     return OK;
 }
 
-/* Retries, because a load balancer's backends may trail the head that one of them has reported. */
+/* Retries, because a load balancer's backends may trail the head that one of them has reported. With
+ * no calls, it reads only the header. */
 static RC read_sample(struct probe *p, uint64_t number, size_t call_count, struct sample *out) {
     struct rc rc = ERR(UNAVAILABLE);
     for (unsigned i = 0; i < ATTEMPT_COUNT && rc.err == E_UNAVAILABLE; i++) {
         uv_sleep(i * PAUSE_MS);
         rc = read_block(p, jsonrpc_quantity_json(number), &out->block);
-        rc = rc.err == E_OK ? read_state(p, call_count, out) : rc;
+        rc = rc.err == E_OK && call_count > 0 ? read_state(p, call_count, out) : rc;
     }
     return rc;
 }
@@ -112,14 +112,29 @@ static RC check_head(struct probe *p) {
     return OK;
 }
 
-static RC check_state(struct probe *p, uint64_t number) {
-    struct rc rc = read_sample(p, number, BATCH_CALL_COUNT, &p->recent);
+/* Some sources keep only seconds of state, so each depth counts from a head that was just read. */
+static RC read_oldest(struct probe *p, uint64_t *number) {
+    struct head head = { 0 };
+    TRY(read_block(p, json_string("latest"), &head));
+    *number = head.number > DEPTH_BLOCKS ? head.number - DEPTH_BLOCKS : 0;
+    return OK;
+}
+
+/* The app id never changes, so a later block's state may stand for that of the common block. */
+static RC check_state(struct probe *p, uint64_t common) {
+    struct sample older = { 0 };
+    uint64_t oldest = 0;
+    TRY(read_oldest(p, &oldest));
+    struct rc rc = read_sample(p, common > oldest ? common : oldest, JSONRPC_REQUEST_CALL_COUNT_MAX,
+                               &p->recent);
     if (rc.err != E_OK) {
-        status_lead(&p->why,
-                    "it must run a batch of %u calls at a recent block's hash: ", BATCH_CALL_COUNT);
+        status_lead(&p->why, "it must run a batch of %u calls at a recent block's hash: ",
+                    JSONRPC_REQUEST_CALL_COUNT_MAX);
         return rc;
     }
-    rc = read_sample(p, number > DEPTH_BLOCKS ? number - DEPTH_BLOCKS : 0, 1, &p->older);
+    TRY(common < oldest ? read_block(p, jsonrpc_quantity_json(common), &p->recent.block) : OK);
+    TRY(read_oldest(p, &oldest));
+    rc = read_sample(p, oldest, 1, &older);
     if (rc.err != E_OK) {
         status_lead(&p->why, "it must keep the state of %u blocks: ", DEPTH_BLOCKS);
         return rc;
@@ -151,7 +166,7 @@ static bool reaches(struct probe *witness, const struct head *head) {
     if (witness->head.timestamp_unix_s < head->timestamp_unix_s) {
         uv_sleep((unsigned)(head->timestamp_unix_s - witness->head.timestamp_unix_s) * 1000);
     }
-    return read_sample(witness, head->number, 1, &sample).err == E_OK;
+    return read_sample(witness, head->number, 0, &sample).err == E_OK;
 }
 
 /* The samples are below the lowest head, so they do not show blocks that one source has invented. */
@@ -180,14 +195,12 @@ static RC check_agreement(struct probe *p, const struct probe *all, size_t count
     for (size_t i = 0; i < count; i++) {
         if (all[i].rc.err == E_OK) {
             sampled_count++;
-            same_count +=
-                is_same(&p->recent, &all[i].recent) && is_same(&p->older, &all[i].older) ? 1 : 0;
+            same_count += is_same(&p->recent, &all[i].recent) ? 1 : 0;
         }
     }
     if (2 * same_count <= sampled_count) {
-        return FAIL(&p->why, INVALID,
-                    "it disagrees with other sources about block %" PRIu64 " or %" PRIu64,
-                    p->recent.block.number, p->older.block.number);
+        return FAIL(&p->why, INVALID, "it disagrees with other sources about block %" PRIu64,
+                    p->recent.block.number);
     }
     return OK;
 }
@@ -207,7 +220,8 @@ bool ctl_sources_probe(const struct ctl_sources *sources, const struct ctl_clust
                                          .connect_timeout_ms = timeout_ms,
                                          .timeout_ms = timeout_ms,
                                          .total_ms = timeout_ms,
-                                         .attempt_count_max = 1,
+                                         .attempt_count_max = 2,
+                                         .observer = &ctl_chain_observer,
                                          .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
         p->cluster = cluster;
         p->rc = jsonrpc_init(&p->rpc, &cfg, &p->why);
