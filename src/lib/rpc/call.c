@@ -426,7 +426,6 @@ bool rpc_call_recheck(struct rpc_call *call) {
 void rpc_call_trust(const struct rpc_call *call) {
     struct rpc_session *s = call->session;
     if (!s->has_wallet && s->wire->trust != NULL) {
-        s->is_trusted = true;
         s->wire->trust(s);
     }
 }

@@ -18,8 +18,7 @@ enum frames_state {
 struct frames {
     struct link link; /* First. */
     enum frames_state state;
-    bool is_full;    /* Paused at RPC_CALLS_IN_FLIGHT_MAX. */
-    bool is_trusted; /* By rpc_call_trust, or because it is local. */
+    bool is_full; /* Paused at RPC_CALLS_IN_FLIGHT_MAX. */
     uint64_t last_call_id;
     uint64_t ping_minute_at_ms;
     uint32_t ping_count;
@@ -131,7 +130,7 @@ static void activate(struct link *link, size_t frame_bytes_max) {
 
 static void on_trust(struct rpc_session *s) {
     const struct rpc_server_cfg *cfg = &s->worker->server->cfg;
-    frames_of(link_of(s))->is_trusted = true;
+    s->is_trusted = true;
     take_frames_of(link_of(s), cfg->frame_bytes_max);
     net_conn_limits(s->conn)->idle_timeout_ms = cfg->idle_timeout_ms;
 }
@@ -228,8 +227,7 @@ static void take_request(struct link *link, const struct frame *frame) {
     }
     frames_of(link)->last_call_id = request->call_id;
     struct rpc_error_details details = { 0 };
-    if (!s->has_wallet && !frames_of(link)->is_trusted &&
-        !link_pass_anonymous(link, &s->worker->why, &details)) {
+    if (!s->has_wallet && !s->is_trusted && !link_pass_anonymous(link, &s->worker->why, &details)) {
         write_error(link, request->call_id, &s->worker->why, &details);
         return;
     }

@@ -38,7 +38,7 @@ struct rpc_session {
     uint32_t call_count;     /* Length of calls. */
     size_t answer_bytes_max; /* Packed. */
     bool has_wallet;
-    bool is_trusted;  /* By rpc_call_trust. */
+    bool is_trusted;  /* By rpc_call_trust, or because it is local. */
     bool is_marked;   /* By rpc_call_mark. */
     bool was_offered; /* The authority's admit was called, so closed must be too. */
     struct wallet wallet;
