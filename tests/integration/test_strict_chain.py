@@ -85,6 +85,8 @@ def test_a_reorganization_removes_a_generation_in_use(site: Site) -> None:
 
 
 def test_another_entry_takes_the_place_of_a_generation_in_use(site: Site) -> None:
+    back_up(site, 1)
+    earlier = (site.directory / "backup").rename(site.directory / "earlier")
     abandoned = site.prepare(1)
     site.owner(1, "rotate", "--abandon", "--yes")
     rotate_and_reorganize(site, site.prepare(1))
@@ -106,6 +108,17 @@ def test_another_entry_takes_the_place_of_a_generation_in_use(site: Site) -> Non
     signer = status(Member(site.net, 1))["node"]["statement_signers"]["1"]
     site.lose(1, joiner)
     assert_keys_after_exit(site, signer)
+
+    # The runbook's way back: the cluster continues from the previous generation.
+    del site.keys[1]
+    for user in site.users:
+        user.share(1).rename(user.home / "replaced.age")
+    site.give(site.add())
+    site.await_reason(3, "waiting for generation 1")
+    for user in site.users:
+        site.declare(user, site.world.hash, 1)
+    site.insist(3, "restore", earlier, "--yes")
+    site.assert_keys(site.add())
 
 
 def assert_keys_after_exit(site: Site, signer: str) -> None:
