@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/host/supervisor and tools/host/reboot. The tests are one story on a plain devnet, in which an
 attested application with fixed proxies signs and writes."""
+import contextlib
 import itertools
 import json
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ from owned_app import TIMERS
 from unattended import WAIT_S, Site, unattended_site
 from devnet_base import stop, until
 from devnet_env import DEVELOPER
+from hosts import SERVING, Hosts
 
 # Runs a program, and kills the supervisor after its Nth call of any.
 KILLER = """#!/bin/sh
@@ -112,7 +114,11 @@ def test_it_pauses_for_an_upgrade(site: Site, unnoticed: None) -> None:
     with site.supervisor("--interval 10") as supervisor:
         supervisor.await_log("paused: ")
         assert "two versions" in site.run("reboot", reboot_options(site), code=1).stderr
-        site.people.finish_upgrade(2)
+        site.people.approve(2)
+        stop([site.net.find_process("host-2-clients")], 0)
+        site.people.follow(site.people.upgrade_command(2), "client-port")
+        site.net.way.start_proxy(site.net.way.host("2"))
+        site.people.stop_old_nodes(2)
     assert "page other-code" in site.run("supervisor", "--dry-run", code=1).stderr
     assert site.transaction_count() == count and len(site.net.state["hosts"]) == 3
     site.version = 2
@@ -161,6 +167,36 @@ def test_a_crash_loop_pages(site: Site, unnoticed: None) -> None:
         site.crash(site.people.nodes[0])  # While it joins.
         site.await_transactions(count + 4)
     dry_run_until(site, "idle: ")
+
+
+def test_a_hosts_report_can_veto_a_stop_and_a_reboot(site: Site) -> None:
+    def run_as(wallet: str, tool: str, options: str, code: int) -> str:
+        """The simulated host reports this wallet."""
+        for path in root.rglob("status.json"):
+            path.write_text(json.dumps({**SERVING, "node": {**SERVING["node"], "tee_wallet": wallet}}))
+        return site.run(tool, options, code, with_ssh).stderr
+
+    count, node = site.transaction_count(), site.people.nodes[0]
+    old, name = node["wallet"], site.net.way.host(node["host"])["address"]
+    with contextlib.closing(Hosts()) as hosts:
+        with_ssh = f"export NOVA_HOSTS={hosts.folder} PATH={hosts.folder}/.bin:$PATH"
+        site.crash(node)
+        with site.supervisor("--interval 2 --ask-hosts", with_ssh) as supervisor:
+            supervisor.await_log("postponed: Stop.*ssh")  # The host does not respond.
+        root = hosts.host(name)
+        assert hosts.run("enclaves", "start", hosts.image("any"), name, timeout_s=WAIT_S).returncode == 0
+        assert "may be this instance" in run_as(old, "supervisor", "--dry-run --ask-hosts", 0)
+        assert "would send: Stop" in run_as(node["wallet"], "supervisor", "--dry-run --ask-hosts", 0)
+        assert site.transaction_count() == count + 1
+        with site.supervisor("--interval 2 --ask-hosts", with_ssh):
+            site.await_transactions(count + 2)
+
+        boot_id = root / "proc/sys/kernel/random/boot_id"
+        first_boot = boot_id.read_text()
+        assert "exactly its registered nodes" in run_as(old, "reboot", "--interval 2 " + name, 1)
+        assert boot_id.read_text() == first_boot
+        assert "not registered" in run_as(node["wallet"], "reboot", "--interval 2 --wait 4 " + name, 1)
+        until("the host did not reboot", lambda: boot_id.read_text() != first_boot, WAIT_S)
 
 
 def test_a_partition_stops_nothing(site: Site) -> None:

@@ -278,7 +278,7 @@ class Devnet:
         self.deploy_kms(has_generations, has_safe)
 
     def deploy_kms(self, has_generations: bool, has_safe: bool) -> None:
-        """Step 2 of docs/operators/deployment.md."""
+        """Step 2 of docs/platform/deployment.md."""
         registry, = self.make("deploy", NOVA_APP_REGISTRY_PROXY=self.state["nova_app_registry"])
         self.state["kms_registry"] = registry
         self.make("set-app-id", CONTRACT_ADDRESS=registry, KMS_APP_ID=str(KMS_APP_ID))

@@ -205,6 +205,15 @@ class People:
         self.await_reason(new, "custodians to approve")
 
     def finish_upgrade(self, version: int) -> None:
+        self.approve(version)
+        self.stop_old_nodes(version)
+
+    def approve(self, version: int) -> None:
+        for custodian in range(1, COUNT + 1):
+            self.ctl(f"approve {self.measurement(version)} --strict-rule {rule(self.net, version)} "
+                     f"--identity key.txt --text shares/share-{custodian}.txt --yes", custodian)
+
+    def stop_old_nodes(self, version: int) -> None:
         def shut_down(step: Step) -> None:
             for node in [node for node in self.nodes if node["wallet"].lower() in step["wallets"]]:
                 require(node["version"] < version, f"the guide stops a new node: {step}")
@@ -212,9 +221,6 @@ class People:
                 self.net.kill(node)
             self.send(step)
 
-        for custodian in range(1, COUNT + 1):
-            self.ctl(f"approve {self.measurement(version)} --strict-rule {rule(self.net, version)} "
-                     f"--identity key.txt --text shares/share-{custodian}.txt --yes", custodian)
         self.follow(self.upgrade_command(version), "done",
                     {"stop": shut_down, "custodian-not-ready": self.sync})
         self.await_voters()
