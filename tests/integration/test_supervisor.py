@@ -169,7 +169,7 @@ def test_a_crash_loop_pages(site: Site, unnoticed: None) -> None:
     dry_run_until(site, "idle: ")
 
 
-def test_a_hosts_report_can_veto_a_stop_and_a_reboot(site: Site) -> None:
+def test_a_hosts_report_can_veto_a_replacement_and_a_reboot(site: Site) -> None:
     def run_as(wallet: str, tool: str, options: str, code: int) -> str:
         """The simulated host reports this wallet."""
         for path in root.rglob("status.json"):
@@ -182,12 +182,12 @@ def test_a_hosts_report_can_veto_a_stop_and_a_reboot(site: Site) -> None:
         with_ssh = f"export NOVA_HOSTS={hosts.folder} PATH={hosts.folder}/.bin:$PATH"
         site.crash(node)
         with site.supervisor("--interval 2 --ask-hosts", with_ssh) as supervisor:
-            supervisor.await_log("postponed: Stop.*ssh")  # The host does not respond.
+            supervisor.await_log("postponed: Register.*ssh")  # The host does not respond.
         root = hosts.host(name)
         assert hosts.run("enclaves", "start", hosts.image("any"), name, timeout_s=WAIT_S).returncode == 0
-        assert "may be this instance" in run_as(old, "supervisor", "--dry-run --ask-hosts", 0)
-        assert "would send: Stop" in run_as(node["wallet"], "supervisor", "--dry-run --ask-hosts", 0)
-        assert site.transaction_count() == count + 1
+        assert "may be the old instance" in run_as(old, "supervisor", "--dry-run --ask-hosts", 0)
+        assert "would send" in run_as(node["wallet"], "supervisor", "--dry-run --ask-hosts", 0)
+        assert site.transaction_count() == count
         with site.supervisor("--interval 2 --ask-hosts", with_ssh):
             site.await_transactions(count + 2)
 
@@ -195,7 +195,8 @@ def test_a_hosts_report_can_veto_a_stop_and_a_reboot(site: Site) -> None:
         first_boot = boot_id.read_text()
         assert "exactly its registered nodes" in run_as(old, "reboot", "--interval 2 " + name, 1)
         assert boot_id.read_text() == first_boot
-        assert "not registered" in run_as(node["wallet"], "reboot", "--interval 2 --wait 4 " + name, 1)
+        printed = run_as(node["wallet"], "reboot", "--interval 2 --wait 4 admin@" + name, 1)
+        assert f"Not known to be rebooted: admin@{name}\n" in printed  # The devnet's node still runs.
         until("the host did not reboot", lambda: boot_id.read_text() != first_boot, WAIT_S)
 
 
@@ -226,17 +227,19 @@ def test_a_host_that_fakes_a_restart_achieves_nothing(site: Site) -> None:
     assert site.transaction_count() == count
 
 
-def test_without_a_majority_it_registers_and_stops_nothing(site: Site) -> None:
+def test_without_a_majority_it_pages_and_evicts_no_voter(site: Site) -> None:
     count, nodes = site.transaction_count(), site.people.nodes[:2]
     for step in site.net.kill, site.net.start:
         for node in nodes:
             step(node)
     with site.supervisor() as supervisor:
-        site.await_transactions(count + 2)
-        supervisor.await_log(r"(?:serving.*){3}\npage no-majority")
+        supervisor.await_log(r"(?:unreachable.*){2}(?:verified.*){2}\npage no-majority")
         assert supervisor.metrics()['page{reason="no-majority"}'] == 1
-    assert "Stop" not in site.run("supervisor", "--dry-run", code=1).stderr
-    assert site.transaction_count() == count + 2
+        assert "Register" not in site.run("supervisor", "--dry-run", code=1).stderr
+    assert site.transaction_count() == count
+    problems = site.people.look("doctor " + " ".join(site.net.additions(nodes)))
+    assert [found["transactions"] for found in problems if found["id"] == "unregistered"] == [[]]
+    assert "majority-lost" in [found["id"] for found in problems]  # No new voter set was founded.
 
 
 def test_after_a_total_loss_it_pages_and_waits(site: Site) -> None:

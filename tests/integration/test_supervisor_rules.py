@@ -13,6 +13,7 @@ from harness import ROOT
 sys.path.append(str(ROOT / "tools/host"))
 from decision import (LISTED_PER_URL_MAX, RESTART_WINDOW_S, Decision, Enclave, Instance,  # noqa: E402
                       Register, Restart, Stop, View, decide, host_of, reboot_obstacle, recent)
+from registrar import hide_url  # noqa: E402
 
 LIMIT = 3
 SEED_COUNT = 300
@@ -56,7 +57,7 @@ CASES = {
     "half": (View((*voting("aC", "abdC"), *map(dead, "bcd"))), "repairing", "no-majority", None),
     "two voter sets": (View((*voting("aC"), *voting("b"), dead("c"))), "repairing", "no-majority", None),
     "one survivor": (View((voter("a", "abc", is_voting=False), *map(dead, "bc")), NEW),
-                     "repairing", "no-majority", REGISTER),
+                     "repairing", "no-majority", None),
     "total loss": (View(tuple(map(dead, "abc")), NEW), "repairing", "no-secret", None),
     "total loss in an upgrade": (View((dead("c"), dead("d", version=2)), NEW),
                                  "repairing", "no-secret", None),
@@ -97,6 +98,11 @@ def test_reboot(view: View, reason: str) -> None:
     assert reason in str(reboot_obstacle(view, "a"))
 
 
+def test_an_error_shows_no_api_key() -> None:
+    address = "https://rpc.example/v2/Ab3-d_f9xyz"
+    assert hide_url(f"({address}): bad key Ab3-d_f9xyz", address) == "(URL): bad key ..."
+
+
 # --- random histories
 
 @dataclasses.dataclass(eq=False)
@@ -125,12 +131,17 @@ class World:
         self.voters = frozenset(map(str, range(count)))
         self.nodes = [Node(i, url(i), status="active", has_data=True, voters=self.voters)
                       for i in range(count)]
+        self.registered = list(self.nodes)
         self.routes = {node.url: node for node in self.nodes}
         self.restarts: tuple[list[Restart], ...] = [], []
         self.pending: list[Register | Stop] = []  # All have the same nonce.
 
+    def members(self) -> list[Node]:
+        """As on the nodes, a later instance at the same URL supersedes an earlier one."""
+        return list({node.url: node for node in self.registered if node.status == "active"}.values())
+
     def connected(self) -> list[Node]:
-        return [n for n in self.nodes if n.is_alive and n.status == "active" and not n.is_cut]
+        return [node for node in self.members() if node.is_alive and not node.is_cut]
 
     def working(self) -> list[Node]:
         return [node for node in self.connected() if node.wallet in self.voters]
@@ -189,7 +200,7 @@ class World:
         self.seen.update(decision.pages)
         assert decision.pages or self.has_majority()
         for action in decision.actions:
-            self.check(action, view)
+            self.check(action)
         for address in self.routes if decision.state == "idle" else ():
             if reboot_obstacle(view, host_of(address)) is None:
                 assert 2 * sum(node.url != address for node in self.working()) > len(self.voters)
@@ -201,31 +212,32 @@ class World:
                 self.pending.append(action)
         return decision
 
-    def check(self, action: Register | Stop, view: View) -> None:
+    def check(self, action: Register | Stop) -> None:
         node = self.nodes[int(action.wallet)]
         if isinstance(action, Stop):
             assert self.has_majority() and node.wallet not in self.voters
             assert any(other.url == node.url and other.has_data for other in self.working())
             return
         assert node.is_genuine and any(other.is_alive and other.has_data for other in self.nodes)
-        if any(entry.is_voting for entry in view.instances):
-            assert not any(other.url == node.url and other.wallet in self.voters
-                           and other.status == "active" for other in self.nodes)
+        assert not any(other.url == node.url and other.wallet in self.voters for other in self.members())
 
     def mine(self) -> None:
         if self.pending:
             action, self.pending = self.random.choice(self.pending), []
             self.nodes[int(action.wallet)].status = "stopped" if isinstance(action, Stop) else "active"
+            if isinstance(action, Register):
+                self.registered.append(self.nodes[int(action.wallet)])
             self.seen[type(action).__name__] += 1
-        # The nodes record a loss when more than half of the voters are stopped on chain.
-        assert 2 * sum(self.nodes[int(v)].status == "stopped" for v in self.voters) <= len(self.voters)
+        # The nodes record a loss when more than half of the voters are no members.
+        assert 2 * len(self.voters - {node.wallet for node in self.members()}) <= len(self.voters)
 
     def settle(self) -> Decision:
         """All faults end."""
         self.heal()
         self.mine()
         for address, node in self.routes.items():
-            if not node.is_alive or not node.is_genuine or node.status == "stopped":
+            if not node.is_alive or not node.is_genuine or (
+                    node.status != "new" and node not in self.members()):
                 self.nodes.append(Node(len(self.nodes), address))
                 self.routes[address] = self.nodes[-1]
         for node in self.nodes:

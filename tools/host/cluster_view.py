@@ -59,6 +59,9 @@ def examine(options: argparse.Namespace, *words: str) -> Json:
         raise Failure(done.stderr.strip() or f"novakmsctl has exited with status {done.returncode}")
     if "registrar" not in report:
         raise Failure("this needs a cluster on AppRegistry, and novakmsctl 0.6.0 or later")
+    serving = [entry for entry in report["instances"] if (entry["attested"] or {}).get("serves")]
+    if any(entry["release"].startswith("0.5.") and not entry["attested"]["voters"] for entry in serving):
+        raise Failure("nodes of 0.5.0 do not report their voters; upgrade the cluster first")
     return report
 
 

@@ -2,8 +2,10 @@
 """Decides what the supervisor does next, and whether a host may be rebooted. Pure: no I/O and no clock.
 
 An action rests only on the registry, and on what nodes of the configured code say over their own TLS
-connections. A host can alter everything else, which may therefore prevent a stop but never cause one.
-docs/operators/supervisor.md gives the reason for each rule."""
+connections. A host can alter everything else, which may therefore prevent an action but never cause one.
+
+The nodes count only the latest instance at each URL. A registration therefore evicts the predecessor
+as a stop does, and needs the same evidence. docs/operators/supervisor.md explains each rule."""
 import urllib.parse
 from typing import Iterable, NamedTuple, Optional
 
@@ -96,9 +98,9 @@ def is_whole(view: View) -> bool:
 
 
 def has_left(view: View, node: Instance) -> bool:
-    """Returns true if the instance shows no sign of life, and no voting node counts it."""
-    return not node.responds and not node.is_heard and not any(
-        other.is_voting and node.wallet in other.voters for other in view.instances)
+    """Returns true if the instance shows no sign of life, and a majority has voted it out."""
+    majority = majority_of(view)
+    return bool(majority) and not (node.responds or node.is_heard or node.wallet in majority[0].voters)
 
 
 def recent(restarts: Iterable[Restart], now_unix_s: float) -> list[Restart]:
@@ -129,7 +131,6 @@ def decide(view: View, restarts: list[Restart], restart_limit: int) -> Decision:
         count = sum(one.url == enclave.url and one.wallet != enclave.wallet for one in restarts)
         if count >= restart_limit or len(earlier) >= LISTED_PER_URL_MAX:
             pages.add("restarts")
-        # If it joined beside its predecessor and crashed too, one host would cost two votes.
         elif enclave.is_verified and earlier and all(has_left(view, node) for node in earlier):
             actions.append(Register(enclave.url, enclave.wallet, earlier[0].version))
     for node in view.instances:

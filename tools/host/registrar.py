@@ -23,6 +23,14 @@ def rpc_urls(cluster_file: str) -> list[str]:
     return urls
 
 
+def hide_url(text: str, url: str) -> str:
+    """Any long word of the URL may be an API key, which a provider's error message can quote."""
+    text = re.sub(r"\w+://[^\s)]+", "URL", text)
+    for word in re.findall(r"[\w-]{8,}", url):
+        text = text.replace(word, "...")
+    return text
+
+
 class Registrar:
     def __init__(self, cluster_file: str, wallet_options: list[str]) -> None:
         self.urls, self.wallet_options = rpc_urls(cluster_file), wallet_options
@@ -33,8 +41,8 @@ class Registrar:
         done = execute(["cast", *words],
                        {"ETH_RPC_URL": self.urls[0], "ETH_RPC_TIMEOUT": str(RPC_WAIT_S)})
         if done.returncode != 0 or not done.stdout.strip():
+            text = hide_url(" ".join(done.stderr.split()), self.urls[0])
             self.urls.append(self.urls.pop(0))
-            text = re.sub(r"\w+://[^\s)]+", "URL", " ".join(done.stderr.split()))  # It may have a key.
             raise Failure(f"cast {words[0]} failed: {text[:400]}")
         return done.stdout.strip()
 
