@@ -150,6 +150,7 @@ CHANGE(add_unsaved, add_2(n); no_backup(n))
 CHANGE(add_in_halt, add_1(n); survey.is_head_old = true)
 CHANGE(add_after_reset, add_1(n); no_hash(n))
 CHANGE(restarted_1, if (n->id == 1) add_candidate(1, n))
+CHANGE(readded, if (!(n->traits & IS_RUNNING)) add_candidate(1, n)->is_named = true)
 CHANGE(restarted_2, revoking(n); if (n->id == 1) add_candidate(2, n))
 
 #define SIX "1W 1W 1W 2W 2W 2W"
@@ -417,6 +418,8 @@ static struct row {
     { RECOVER, "E", "1gh 1W 1W", restarted_1, "wait" },
     { RECOVER, "E", "1g 1W 1W", restarted_2, "instance-unreachable stop:1" },
     { RECOVER, "E", "1 1W 1W", add_1, "unregistered register:1" },
+    { RECOVER, "E", "1h 1W 1W", readded, "unregistered register:1" },
+    { RECOVER, "E", "1h 1h 1W", readded, "unregistered" },
     { RECOVER, "E", "1g 1g 1g", add_1, "unregistered register:1" },
     { RECOVER, "E", "1 1 1", restarted_1, "no-node-responds --gone" },
     { RECOVER, "E", "1g 1g 1g", add_after_reset, "not-started" },
@@ -629,14 +632,14 @@ static bool advises(enum ctl_topic topic, const char *words) {
     return false;
 }
 
-static void test_an_added_enclave_needs_no_gone_and_no_majority(void **state) {
+static void test_an_added_enclave_evicts_nobody_without_a_majority(void **state) {
     (void)state;
     for (int is_named = 0; is_named <= 1; is_named++) {
         build("E", "1Wm 1 1");
         add_candidate(1, &survey.at[1])->is_named = is_named;
         ctl_judge_candidates(&survey, 0);
         ctl_check_all(&survey, &report);
-        assert_int_equal(report.at[0].change_count, is_named);
+        assert_int_equal(report.at[0].change_count, 0);
         assert_true(advises(TOPIC_MAJORITY_LOST, "as after a restart"));
         assert_int_equal(advises(TOPIC_MAJORITY_LOST, "once that instance is named"), !is_named);
         assert_false(advises(TOPIC_MAJORITY_LOST, "now by `doctor`"));
@@ -679,7 +682,7 @@ static void test_an_ignored_detachment_hides_no_reorganization(void **state) {
 
 int main(void) {
     struct CMUnitTest tests[10 + ROW_COUNT] = {
-        cmocka_unit_test(test_an_added_enclave_needs_no_gone_and_no_majority),
+        cmocka_unit_test(test_an_added_enclave_evicts_nobody_without_a_majority),
         cmocka_unit_test(test_sources_that_work_for_another_node_are_not_replaced),
         cmocka_unit_test(test_an_ignored_detachment_hides_no_reorganization),
         cmocka_unit_test(test_no_remedy_names_the_platform_on_plain_nitro),

@@ -54,6 +54,21 @@ static const char *pair_refusal(const struct ctl_survey *s, const struct ctl_can
                : NULL;
 }
 
+/* The nodes count only the latest instance at a URL, so a registration there acts like a stop. */
+static const char *eviction_refusal(const struct ctl_survey *s, const struct ctl_candidate *c) {
+    const struct ctl_set exited = ctl_exited(s);
+    const struct ctl_set displaced = ctl_set_without(ctl_displaced(s, NULL), exited);
+    /* One that is still heard may not have been voted out yet. */
+    const unsigned heard_count = ctl_set_without(displaced, ctl_select(s, 0, IS_HEARD)).count;
+    if (!c->is_named || ctl_set_without(ctl_displaced(s, c), exited).count == 0 ||
+        ctl_select(s, IS_WORKING, 0).count == 0 ||
+        ctl_select(s, IS_WORKING, LACKS_MAJORITY).count > heard_count) {
+        return NULL;
+    }
+    return "registering it would evict the instance at its URL without a majority, which can lose "
+           "writes; if that instance has exited, use `recover --gone`";
+}
+
 void ctl_judge_candidates(struct ctl_survey *s, uint64_t wanted_id) {
     const char *refusals[CTL_CANDIDATE_COUNT_MAX] = { 0 };
     for (size_t i = 0; i < s->candidate_count; i++) {
@@ -62,6 +77,9 @@ void ctl_judge_candidates(struct ctl_survey *s, uint64_t wanted_id) {
         c->version_id = id != 0 ? id : s->version_count + 1;
         const char *refusal =
             c->state == CTL_CANDIDATE_VERIFIED ? version_refusal(s, c, wanted_id) : NULL;
+        if (refusal == NULL && c->state == CTL_CANDIDATE_VERIFIED) {
+            refusal = eviction_refusal(s, c);
+        }
         if (refusal != NULL) {
             ctl_candidate_refuse(c, refusal);
         }

@@ -500,7 +500,7 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
     }
     if (ctl_has_additions(s) && r->at[0].topic == TOPIC_MAJORITY_LOST) { /* Else it is offered. */
         ctl_item_advise(item, "New enclaves are registered after this step, or now by `doctor` "
-                              "with the same --add and --gone.");
+                              "with --add if no active instance has their URL.");
     }
     if (is_cut_off(s)) {
         offer_restart(item, s, &lacking);

@@ -23,8 +23,10 @@
 #include "novakmsctl/signing/transaction.h"
 #include "novakmsctl/trust/trust.h"
 
-/* The pause grows while the step stays. Each survey costs every node an attestation document. */
-#define PAUSE_S_MAX 10
+/* The pause grows while the step stays. Each survey costs every node an attestation document, and a dozen calls
+ * to a provider. It reaches the first limit within a minute, and the second after half an hour. */
+#define EARLY_PAUSE_S_MAX 10
+#define PAUSE_S_MAX 60
 #define WAIT_MS_MAX (7ull * 86400 * 1000)
 /* The consecutive failures to read the chain after which the command gives up. */
 #define FAILURE_COUNT_MAX 30u
@@ -243,14 +245,22 @@ static bool is_shown(const struct run *run) {
     return is_same;
 }
 
+static time_t next_pause_s(time_t last_s, uint64_t waited_ms) {
+    const time_t tenth_s = (time_t)(waited_ms / 10000);
+    if (last_s < EARLY_PAUSE_S_MAX || tenth_s > last_s) {
+        return last_s < PAUSE_S_MAX ? last_s + 1 : PAUSE_S_MAX;
+    }
+    return last_s;
+}
+
 /* Returns when the step has changed, or after printing an error. */
 static enum ctl_exit await_change(struct run *run) {
-    const uint64_t deadline_at_ms = clock_mono_ms() + WAIT_MS_MAX;
+    const uint64_t began_at_ms = clock_mono_ms();
     struct timespec pause = { 0 };
     unsigned failure_count = 0;
-    while (clock_mono_ms() < deadline_at_ms) {
+    while (clock_mono_ms() - began_at_ms < WAIT_MS_MAX) {
         struct status why;
-        pause.tv_sec += pause.tv_sec < PAUSE_S_MAX ? 1 : 0;
+        pause.tv_sec = next_pause_s(pause.tv_sec, clock_mono_ms() - began_at_ms);
         (void)nanosleep(&pause, NULL);
         struct rc rc = examine(run, &why);
         if (rc.err == E_OK && is_withdrawn(run)) {

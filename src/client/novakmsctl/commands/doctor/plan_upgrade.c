@@ -419,7 +419,7 @@ static bool joins_additions(const struct ctl_survey *s) {
     return ctl_has_additions(s) && ctl_select(s, 0, IS_RUNNING | IS_GONE | IS_LEAVING).count == 0;
 }
 
-void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
+static void plan(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
     const struct plan p = { .s = s,
                             .r = r,
                             .version_id = version_id,
@@ -464,5 +464,17 @@ void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t
             &p, "DEPRECATED"); /* Revoking the others would leave no version that can start. */
     } else if (!prove(&p)) {
         finish(&p);
+    }
+}
+
+void ctl_plan_upgrade(const struct ctl_survey *s, struct ctl_report *r, uint64_t version_id) {
+    const struct ctl_set crashed =
+        ctl_set_without(ctl_select(s, IS_GONE, IS_RUNNING), ctl_of_version(s, version_id, 0));
+    plan(s, r, version_id);
+    /* After the stop on chain, nothing would show that enclave any more. */
+    if (s->registry.is_app_registry && crashed.count > 0 && r->at[0].change_count > 0) {
+        ctl_item_advise(&r->at[0], "If an old node of --gone has crashed, its slot restarts the "
+                                   "old image. Check with `tools/host/enclaves list HOST`, and "
+                                   "free that slot with `tools/host/enclaves stop URL`.");
     }
 }
