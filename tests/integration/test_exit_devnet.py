@@ -14,6 +14,7 @@ import child_keys
 from agent_process import Agent, platform_request
 from approvals import Custodians
 from aws_port import Port
+from finality import finalized_at
 from harness import BUILD, Node
 from key_files import ETHEREUM, KEY
 from kits import NOT_FOUND, OTHER, PERMISSION, USAGE, Kit, address_of, read_kit
@@ -29,6 +30,8 @@ KEYS = {"treasury": "secp256k1", "solana": "ed25519", "tokens": "p256", "inbox":
 PAIRS = "treasury", "solana", "tokens", "inbox", "users --user zoë", ".export/users --user ada"
 CONTEXT = {"table": "cards", "row": "7"}
 APP, OTHER_APP = 1001, 1002
+UNAVAILABLE = 5
+IMPORT = f"app key import --file - --address {ETHEREUM} --json .import/"
 
 
 class Life:
@@ -73,26 +76,32 @@ class Life:
     def pin(self) -> None:
         self.ctl(f"app pin --cluster {self.net.dir}/kms.cluster --app-id {APP} {self.measurement}")
 
-    def import_key(self, version: int, code: int = 0) -> Any:
-        line = f"app key import .import/{version} --file - --address {ETHEREUM} --json"
-        return json.loads(self.ctl(line, stdin=KEY.hex(), code=code))
+    def with_final(self, block: str, line: str, code: int = 0) -> str:
+        """Returns the command's warnings and errors."""
+        with finalized_at(self.net.state["rpc_url"], block) as url:
+            return ctl(*f"{line} {self.measurement} --rpc-url {url}".split(), env=self.env,
+                       cwd=self.home, stdin=KEY.hex(), code=code).stderr
 
     def rotate(self) -> None:
+        before = self.net.chain.rpc("eth_blockNumber")
         self.reach(f"rotate --yes --generation 1 {self.owner}", "state", "waiting")
         self.fetch_shares()
         transaction = self.reach("rotate --status", "state", "ready")["transaction"]
         self.net.chain.confirm([self.net.chain.rpc("eth_sendTransaction", {
             "from": self.net.chain.sender, "to": transaction["to"], "data": transaction["data"]})])
         self.reach("rotate --status", "state", "idle")
-        assert "may have leaked" in self.import_key(2, PERMISSION)["error"]["message"]
-        self.pin()
+        assert "may have leaked" in self.with_final("latest", IMPORT + "2", PERMISSION)
+        for block, reason in (before, "is not final"), ("0xffffffff", "may not be final"):
+            assert reason in self.with_final(block, "app pin")
+            assert reason in self.with_final(block, IMPORT + "2", UNAVAILABLE)
+        assert "final" not in self.with_final("latest", "app pin")
         for name in KEYS:
             self.ctl("app key rotate " + name)
             self.ctl("app key activate " + name)
 
     def use(self, version: int) -> None:
         seen = self.seen[version] = {}
-        assert self.import_key(version)["changed"]
+        self.with_final("latest", IMPORT + str(version))
         with Agent(*self.app.split(), "--rpc-url", self.net.state["rpc_url"], "--aws-kms-port=0",
                    "--platform-port=0") as agent:
             port = Port(agent)

@@ -252,7 +252,9 @@ def test_a_false_signer_is_not_pinned(scene):
 
 
 def test_a_key_is_encrypted_only_to_the_recipient_of_its_app(scene):
-    false, use, files = scene.false, USES["app key import"][0], scene.user.files()
+    """The user has approved the false node's code, so only the statement protects the key."""
+    false, files = scene.false, scene.user.files()
+    use = f"{USES['app key import'][0]} --measurement " + ",".join(map(scene.world.measurement, (1, 2)))
     with connect(scene.world.cluster, 1) as conn:
         own, other = (conn.call("PublicKeyService/GetImportRecipient", app_id=n)
                       for n in (1001, KMS_APP_ID))
@@ -264,6 +266,18 @@ def test_a_key_is_encrypted_only_to_the_recipient_of_its_app(scene):
     false.conduct = "is old"
     assert "to upgrade" in scene.run("app key import", use, [false.node], code=1).stderr
     scene.run("app key import", use, [false.node, scene.world.cluster.node(1)], code=0)
+
+
+def test_no_import_rests_on_a_nodes_word(scene):
+    use, real = USES["app key import"][0], [scene.world.cluster.node(1)]
+    text = (scene.user.home / "novakms.app").read_text()
+    (scene.user.home / "older").write_text(re.sub("kms_generations=.*\n", "", text))
+    signer = " --signer " + re.findall(r"signer=(\w+)", text)[0]
+    older = use.replace("imports", "older") + " --anchor-dir anchored"
+    for line, reason in (use, "Add --measurement"), (older, "could hide a rotation"):
+        assert reason in scene.run("app key import", line, real, code=4).stderr
+        scene.run("app key import", line + signer, real, code=0)
+    scene.run("app key import", older + " --cluster {cluster}", real, code=0)
 
 
 def test_a_node_that_cannot_prove_the_signer_is_reported(scene):

@@ -183,6 +183,7 @@ def test_declarations(app: Path) -> None:
     assert "exportable" in say("app key add .export/users --type ed25519 --per-user")
     say("app key rotate .export/users")
     assert ETHEREUM in say("app show")
+    assert "Only the public key was compared" in bring(HEX)
     assert {key.get("address") for key in json.loads(say("app show --json"))["keys"]} == {
         ETHEREUM, SOLANA, None}
     say("app key retire .import/secp256k1 --version 1")

@@ -29,6 +29,7 @@ class Story:
         self.cluster, self.net, self.home = world.cluster, world.cluster.net, home
         self.custodians = [User(world, home / str(number), number) for number in (1, 2, 3)]
         self.user, self.project = User(world, home), Project(home)
+        self.user.env["NOVAKMS_ANCHOR_DIR"] = str(home)
         self.owner = f" --identity {self.net.dir}/owner.key"
         self.binding = (f" --cluster {self.net.dir}/kms.cluster --app-id 1001 "
                         f"--measurement {world.measurement(1)}")
@@ -42,6 +43,7 @@ class Story:
         self.sh("openssl ecparam -genkey -name prime256v1 -out private.pem\n"
                 "openssl pkey -in private.pem -pubout -out public.pem")
         self.ctl("app init --new" + self.binding)
+        self.ctl("anchor add " + world.measurement(1))
         self.fetch_shares()
 
     def solana(self, source: str) -> str:
@@ -136,7 +138,7 @@ def test_after_a_rotation(story: Story) -> None:
                              {"from": chain.sender, "to": call["to"], "data": call["data"]})])
     story.rotation("--status", "idle")
     story.ctl("app pin" + story.binding)
-    story.ctl(IMPORT + "later")
+    await_state("it is final", lambda: story.ctl(IMPORT + "later", None).returncode == 0, every_s=1)
     assert "is the same key" in story.ctl(IMPORT + "twice").stderr
     story.check_signatures()
 

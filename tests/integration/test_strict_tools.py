@@ -11,6 +11,7 @@ import pytest
 
 from devnet_chain import KMS_APP_ID, SAMPLE_APP_ID
 from harness import eventually, held_address
+from key_files import ETHEREUM, FILES
 from scenario import Done
 from strict_site import Site, strict_site
 from users import User
@@ -121,6 +122,8 @@ def test_a_wrong_entry_is_left_to_the_custodians(site: Site) -> None:
     for user in site.users:
         site.declare(user, newest(site), 3)
     assert "declared final" in advice(user.run("rotate", "--status"))
+    assert "do not use" in site.users[0].run("app", "key", "import", ".import/k", "--address", ETHEREUM,
+                                             "--file", FILES / "hex", code=4).stderr
     assert "would wait for entry 3" in user.approve(CODE, RULE, "none,0", code=4).stderr
     said = " ".join(advice(user.run("doctor", code=1)).split())
     assert "entry-voided" in said and "`reviewed 3`" in said

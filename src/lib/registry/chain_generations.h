@@ -22,7 +22,7 @@ struct chain_generations {
  * is confirmed. After an error, do not use *seen except to call again. */
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
 /* Returns OK if the contract has the entry's hash, at its number, in the server's "finalized" block. NOT_FOUND if it
- * does not. The server must keep that block's state. Only custodians' tools link this (chain_final.c). */
+ * does not. The server must keep that block's state. Only novakmsctl links this (chain_final.c). */
 RC chain_check_final(struct chain *chain, struct generation_entry entry, struct status *why);
 
 /* The versions of the KMS app that are not REVOKED. */

@@ -15,6 +15,7 @@
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/signing/signing.h"
+#include "novakmsctl/trust/trust.h"
 
 /* ---- The key ---- */
 
@@ -114,6 +115,24 @@ static enum ctl_exit ask_recipient(const struct ctl_options *o, struct novakms *
     return CTL_OTHER;
 }
 
+/* Returns why only a node's word says that the pinned signer is the real and newest one, or NULL. */
+static const char *find_doubt(const struct ctl_options *o, const struct app_file *file,
+                              const struct ctl_signers *signers) {
+    if (signers->is_forked || signers->has_later_entry) {
+        return "the chain has a generation that the nodes do not use, so theirs may have leaked. "
+               "To proceed,";
+    }
+    if (wallet_is_zero(&o->cluster.file->kms_generations)) {
+        return "the file has no kms_generations, so a node could hide a rotation. Add a --cluster "
+               "FILE that names that contract, or";
+    }
+    if (!ctl_pin_is_required(file) && !ctl_trust_is_chosen(o->trust)) {
+        return "on this registry, a false node may have supplied the file's signer. Add "
+               "--measurement 0x..., or";
+    }
+    return NULL;
+}
+
 /* A retired generation may have leaked, and whoever knows it could decrypt the key. */
 static enum ctl_exit require_newest(const struct ctl_options *o, const struct app_file *file) {
     static struct ctl_signers signers;
@@ -126,21 +145,22 @@ static enum ctl_exit require_newest(const struct ctl_options *o, const struct ap
     CTL_TRY(ctl_signers_match(&signers, file));
     if (file->signer_generation < signers.newest) {
         ctl_complain("the file pins generation %" PRIu32 " of the master secret, which is retired "
-                     "and may have leaked. Run `novakmsctl app pin` first. Nothing was imported.",
+                     "and may have leaked. Move the pin as `novakmsctl app check` says. Nothing "
+                     "was imported.",
                      file->signer_generation);
         return CTL_PERMISSION;
     }
-    if ((signers.is_forked || signers.has_later_entry) && o->signer == NULL) {
-        ctl_complain("the chain has a generation that the nodes do not use, so theirs may have "
-                     "leaked. Ask the cluster's custodians for the signer of the last real "
-                     "rotation, and pass it as --signer 0x... Nothing was imported.");
+    const char *doubt = o->signer == NULL ? find_doubt(o, file, &signers) : NULL;
+    if (doubt != NULL) {
+        ctl_complain("%s ask the cluster's custodians for the newest real signer, and pass it as "
+                     "--signer 0x... Nothing was imported.",
+                     doubt);
         return CTL_PERMISSION;
     }
-    if (wallet_is_zero(&o->cluster.file->kms_generations)) {
-        ctl_warn(
-            "warning: the file has no kms_generations, so a node could hide a rotation. If the "
-            "cluster has that contract by now, undo the import, and repeat it with --cluster "
-            "FILE.");
+    struct status why = { 0 };
+    if (ctl_signers_check_final(o, &signers, &why).err != E_OK) {
+        ctl_complain("%s. Nothing was imported.", why.text);
+        return CTL_UNAVAILABLE;
     }
     return CTL_DONE;
 }
@@ -208,6 +228,10 @@ static void tell(const struct ctl_document *doc, const struct app_key *key) {
         printf("The encrypted key is only in this file; no node or backup has it.\n"
                "Next: commit the file, and deploy it. Keep the original until the application has "
                "signed with the key.\n");
+    } else {
+        printf("Only the public key was compared, because only a node can open the encrypted key.\n"
+               "If the agent rejects it, remove its line and note, and import it again: after a\n"
+               "rotation of the master secret, under another name.\n");
     }
 }
 

@@ -102,7 +102,12 @@ static enum ctl_exit find_signers(const struct ctl_options *o, bool is_bound, st
     CTL_TRY(ctl_app_origin_verify(o, is_bound, &out->origin));
     const struct origin_claim *claim = out->origin.is_verified ? &out->origin.proved.claim : NULL;
     CTL_TRY(ask_signers(o, claim, &out->signers));
-    return ctl_app_origin_match(&out->origin, &out->signers);
+    CTL_TRY(ctl_app_origin_match(&out->origin, &out->signers));
+    struct status why = { 0 };
+    if (ctl_signers_check_final(o, &out->signers, &why).err != E_OK) {
+        ctl_warn("warning: %s. Until then, fund no key of that generation.", why.text);
+    }
+    return CTL_DONE;
 }
 
 static enum ctl_exit print_json(const struct ctl_document *doc, const struct finding *found) {

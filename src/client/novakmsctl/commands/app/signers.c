@@ -154,8 +154,8 @@ struct on_chain {
     struct chain_generations generations;
 };
 
-static RC read_chain(const struct ctl_options *o, const struct wallet *generations,
-                     struct on_chain *out, struct status *why) {
+static RC open_chain(const struct ctl_options *o, const struct wallet *generations,
+                     struct chain **out, struct status *why) {
     const struct ctl_cluster_file *file = o->cluster.file;
     const struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
                                             .chain_id = file->chain_id,
@@ -165,8 +165,39 @@ static RC read_chain(const struct ctl_options *o, const struct wallet *generatio
                                             .kms_app_id = file->kms_app_id,
                                             .confirmation_count = 1, /* All entries count here. */
                                             .timeout_ms = o->where.timeout_ms };
+    return ctl_chain_open(out, &cfg, why);
+}
+
+RC ctl_signers_check_final(const struct ctl_options *o, const struct ctl_signers *signers,
+                           struct status *why) {
     AUTO(chain_close) struct chain *chain = NULL;
-    TRY(ctl_chain_open(&chain, &cfg, why));
+    if (signers->entry.number == 0) {
+        return OK;
+    }
+    struct rc rc = open_chain(o, &signers->generations, &chain, why);
+    rc = rc.err == E_OK ? chain_check_final(chain, signers->entry, why) : rc;
+    if (rc.err == E_NOT_FOUND) {
+        return FAIL(why, NOT_FOUND,
+                    "generation %" PRIu32
+                    " is not final on chain, so a reorganization can still replace "
+                    "it. Repeat the command when it is, usually within 30 minutes of the rotation",
+                    signers->newest);
+    }
+    if (rc.err != E_OK) {
+        status_complete(why, rc);
+        status_lead(why,
+                    "generation %" PRIu32
+                    " may not be final on chain. Repeat the command with an --rpc-url that "
+                    "keeps the finalized block's state; this one failed: ",
+                    signers->newest);
+    }
+    return rc;
+}
+
+static RC read_chain(const struct ctl_options *o, const struct wallet *generations,
+                     struct on_chain *out, struct status *why) {
+    AUTO(chain_close) struct chain *chain = NULL;
+    TRY(open_chain(o, generations, &chain, why));
     TRY(chain_read_cluster(chain, &out->cluster, why));
     return wallet_is_zero(generations) ? OK : chain_read_generations(chain, &out->generations, why);
 }
@@ -333,17 +364,21 @@ static enum ctl_exit compare_chain(const struct ctl_options *o, const struct ctl
                      "cluster's operator, who can run `novakmsctl doctor`.");
         return CTL_PERMISSION;
     }
+    const struct generation_list *list = &chain.generations.latest;
+    signers->has_later_entry = list->count > signers->newest;
+    signers->generations = generations;
+    if (signers->newest > 0 && signers->newest <= list->count) {
+        signers->entry = list->at[signers->newest - 1];
+    }
     if (ends_strict_line(o, &chain, lead, signers->newest)) {
         return CTL_DONE;
     }
     const enum ctl_exit code = compare_generations(o, &chain, view, signers->newest);
     signers->is_strict = view != NULL && view->strict != NULL && !ctl_trust_is_chosen(o->trust);
-    signers->has_later_entry = chain.generations.latest.count > signers->newest;
     signers->is_forked =
-        code == CTL_DONE && ctl_signers_is_forked(&chain.generations.latest,
-                                                  chain.cluster.secret_hash, signers->newest);
+        code == CTL_DONE && ctl_signers_is_forked(list, chain.cluster.secret_hash, signers->newest);
     bool descends[GENERATION_MAX] = { false };
-    mark_descendants(&chain.generations.latest, chain.cluster.secret_hash, descends);
+    mark_descendants(list, chain.cluster.secret_hash, descends);
     signers->is_detached = signers->newest > 0 && !descends[signers->newest - 1];
     return code;
 }

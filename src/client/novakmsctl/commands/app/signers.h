@@ -15,8 +15,11 @@ struct ctl_signers {
     /* The chain has a descendant of the master secret that the nodes' generation does not descend from. Whoever knows
      * a retired generation can make a genuine node use one of their own, so the nodes cannot say which is real. */
     bool is_forked;
-    bool has_later_entry; /* On chain, of any parent. False if a verified strict rule ignores it. */
-    bool is_strict;       /* By their own, unverified claim. It changes only the advice. */
+    bool
+        has_later_entry; /* On chain, whatever its parent, and even if the nodes say that it is void. */
+    struct generation_entry entry; /* Of the newest. Number 0: it has none, or no chain was read. */
+    struct wallet generations;     /* The contract with that entry. */
+    bool is_strict;                /* By their own, unverified claim. It changes only the advice. */
     bool is_detached; /* By the chain, their generation does not descend from the master secret. */
     bool is_for_app_registry; /* By the nodes' own build. */
     bool is_on_chain;         /* False for development nodes, which have no chain. */
@@ -29,6 +32,10 @@ enum ctl_exit ctl_signers_decide(const struct ctl_options *o);
  * be decided already, and nodes with other custodians cause a warning. */
 enum ctl_exit ctl_signers_ask(const struct ctl_options *o, const struct origin_claim *origin,
                               struct ctl_signers *out);
+/* Returns OK if the newest generation has no entry, or a final one. Otherwise *why says what to do, in a sentence and
+ * a clause. *o is that of ctl_signers_ask. Prints nothing. Has the errors of chain_check_final. */
+RC ctl_signers_check_final(const struct ctl_options *o, const struct ctl_signers *signers,
+                           struct status *why);
 /* Fails unless the file's signer is among the signers. Otherwise the file's keys would be other keys. */
 enum ctl_exit ctl_signers_match(const struct ctl_signers *signers, const struct app_file *file);
 /* Returns true if a descendant of the master secret with the hash `root` is neither generation `used`, which the list

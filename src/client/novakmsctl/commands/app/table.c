@@ -329,7 +329,7 @@ static const struct ctl_option_use import_options[] = {
     { .name = "public-key" },
     { .name = "password-file", .help = "A keystore's password. Default: ask on the terminal." },
     { .name = "signer",
-      .help = "If the chain has unused generations: the newest real signer, from the custodians." },
+      .help = "If the command asks for it: the newest real signer, from the custodians." },
     { .name = "app" },
     { 0 },
 };
