@@ -709,7 +709,8 @@ def test_the_owner_can_give_the_host_the_programs_output(allowed: Enclave) -> No
     run(program("novakms-agent"), *allowed.options(), "--log-vsock", LOG_PORT, "--log-output",
         "--debug-without-keys", "--", "sh", "-c", "echo out; echo err >&2; exit 3", code=3)
     await_state("the host has the last line", lambda: received.endswith(b"agent.exit status=3\n"))
-    assert received.index(b"agent.ready") < received.index(b"\nout\n") < received.index(b"\nerr\n")
+    assert received.index(b"agent.ready") < received.index(b"agent.exec")
+    assert received.index(b"agent.exec") < received.index(b"\nout\n") < received.index(b"\nerr\n")
 
 
 def test_debug_mode_gets_no_key_from_a_node(allowed: Enclave) -> None:

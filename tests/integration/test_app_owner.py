@@ -541,7 +541,8 @@ def test_each_command_prints_the_next(cluster: PlainDevnet, tmp_path: pathlib.Pa
     allowed = alice.type(printed_command(pinned, "allow") + " " + shlex.join(alice.sender))
     host, port = cluster.nodes[0]["url"].removeprefix("https://").split(":")
     assert f"tools/host/application start app.eif HOST --nodes 8001={host}:{port}" in allowed.stdout
-    assert "`/usr/bin/novakms-agent --app /" in pinned.stdout and "app serve" not in allowed.stdout
+    assert "`/usr/bin/novakms-agent --log-vsock 10001 --app /" in pinned.stdout
+    assert "app serve" not in allowed.stdout
     assert "1 in effect" in alice.type(check).stdout
     assert "not to --owner" in alice.type(f"{check} --owner {operator.address}", code=1).stdout
     assert "lists other hosts" in alice.app("allow", "app.eif", "--any-host", code=2).stderr

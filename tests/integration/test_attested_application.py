@@ -177,13 +177,15 @@ def test_the_tutorials_service_responds_and_calls_an_rpc_server(story: Story) ->
 
 
 def test_the_rehearsal_is_no_kinder_than_an_enclave(story: Story) -> None:
-    script = "pwd; echo $PATH; grep -c : /proc/net/dev; ls /app/app.py; cat app.py"
-    build_variant(story, '"--chdir", "/app", "--", "env/bin/python", "app.py"',
+    script = "pwd; ulimit -n; echo $PATH; grep -c : /proc/net/dev; ls /app/app.py; cat app.py"
+    build_variant(story,
+                  '"--chdir", "/app", "--debug-without-keys", "--", "env/bin/python", "app.py"',
                   f'"--debug-without-keys", "--", "sh", "-c", "{script}"')
     devnet(story.net, "enclave", "run", story.home / "pcrs-variant.json", "--debug-mode", code=1)
     log = (story.net.dir / "enclave.log").read_text().split("without keys or secrets\n")[1]
     devices = run(*ISOLATE, "grep", "-c", ":", "/proc/net/dev", env=os.environ).stdout.strip()
-    assert {"/", DOCKER_PATH, devices, "/app/app.py"} <= set(log.splitlines()) and "No such file" in log
+    assert {"/", "1024", DOCKER_PATH, devices, "/app/app.py"} <= set(log.splitlines())
+    assert "app.py: No such file" in log
     for old, new, cause in (('"--", ', '"--"]\nCMD [', "uses CMD instead"),
                             ("/app/env/bin/novakms-agent", "novakms-agent", "absolute path")):
         done = build_variant(story, old, new)

@@ -4,6 +4,7 @@ the tests play its ports. `tools/simulators/enclave --plain --tutorial` runs a r
 import contextlib
 import pathlib
 import platform
+import re
 import zlib
 from collections.abc import Iterator
 
@@ -23,7 +24,7 @@ if grep -q crashing {image}; then
     exit 1
 fi
 echo console
-grep -q refused {image} && say 'no grant' || say agent.ready
+grep -q refused {image} && say agent.ready || say agent.exec
 exec sleep 600
 """
 NODES = "--nodes", "127.0.0.1,8005=https://127.0.0.1:8443"
@@ -103,7 +104,7 @@ def test_only_a_usable_image_replaces_the_running_one(site: Site) -> None:
     assert "has no keys" in site.start("second", "--debug-mode", code=1)
     assert site.pids() == before
     assert "larger instance" in site.start("second", "--cpus=4", code=1)
-    assert "already runs" in site.start("first")
+    assert "already runs" in site.start("first", "--wait=0")
     site.start("second", "--wait=0", "--memory=2500")
     assert [enclave["MemoryMiB"] for enclave in host_sim.enclaves(site.root)] == [3072]
 
@@ -111,7 +112,8 @@ def test_only_a_usable_image_replaces_the_running_one(site: Site) -> None:
 def test_a_failure_shows_its_cause(site: Site) -> None:
     said = site.start("crashing", code=1)
     assert "has exited" in said and "Traceback?[2J" in said and "Traceback?[2J" in site.tool("log")
-    assert "has not logged agent.ready" in site.start("refused", "--wait=1", code=1)
+    for _ in range(2):  # A retry must not take the waiting enclave for a success.
+        assert "has not logged agent.exec" in site.start("refused", "--wait=1", code=1)
     site.tool("stop")
     site.start("refused", "--debug-mode")
     console = site.root / "journal/nova-kms-app-debug.service"
@@ -139,3 +141,10 @@ def test_systemd_never_gives_up(name: str) -> None:
     unit = host_sim.read_unit((ROOT / f"tools/host/app-files/{name}.service").read_text())
     assert (unit["Restart"], unit["StartLimitIntervalSec"]) == (["always"], ["0"])
     assert "socat" not in unit["ExecStart"][0] or " -b 16384 " in unit["ExecStart"][0]
+
+
+def test_the_agent_reaches_its_limit_before_the_relay() -> None:
+    """Only the agent can close silent connections to make room."""
+    unit = (ROOT / "tools/host/app-files/nova-kms-app-relay@.service").read_text()
+    agents, = re.findall(r"CONN_COUNT_MAX (\d+)u", (ROOT / "src/client/agent/network.c").read_text())
+    assert f"max-children={2 * int(agents)}," in unit

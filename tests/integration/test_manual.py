@@ -61,7 +61,8 @@ def test_the_tutorials_images_need_only_the_application_file(dockerfile: str) ->
     program, *words = json.loads(dockerfile.split("ENTRYPOINT")[1])
     assert re.fullmatch("/.*/novakms-agent", program) and "\nCMD " not in dockerfile
     assert " ".join(words).replace(" --log-output", "").startswith(
-        "--log-vsock 10001 --app /app/novakms.app --expose 8000 --egress 10000 --chdir /app -- ")
+        "--log-vsock 10001 --app /app/novakms.app --expose 8000 --egress 10000 --chdir /app "
+        "--debug-without-keys -- ")
     assert re.search(r"\nWORKDIR /app\n(.*\n)*COPY .*novakms.app \./\n", dockerfile.split("FROM ")[-1])
     production = (ROOT / "Dockerfile").read_text()
     assert all("\nWORKDIR /" in text.split("\nFROM ")[-1] for text in (dockerfile, production))

@@ -17,6 +17,7 @@ UNITS = ROOT / "etc/systemd/system"
 ENCLAVE, DEBUG = "nova-kms-app.service", "nova-kms-app-debug.service"
 SHARED = install.PROXY, *install.SHARED_RELAYS
 SETTINGS, RELAYS = STATE / "app.env", STATE / "app-relays"
+CONFIRMED = STATE / "app-confirmed"  # Exists once the current image has started its program.
 CID = 19  # As in the units.
 TCP_OPTIONS = "nodelay,keepalive,keepidle=60,keepintvl=10"
 # log-to-journal uses the second name if the enclave has already exited.
@@ -74,6 +75,7 @@ def replace_image(request: Json, image: bytes, settings: str) -> None:
     run("systemctl", "stop", ENCLAVE, DEBUG)  # The pool cannot grow while an enclave runs.
     try:
         install.reserve(request["cpus"], request["memory_mib"], 1)
+        CONFIRMED.unlink(missing_ok=True)
         write(STATE / "app.eif", image)
         write(SETTINGS, settings.encode())
     except (Failure, OSError):
@@ -95,11 +97,12 @@ def wait_for_agent(since: str, wait_s: int) -> None:
         if not is_active(ENCLAVE):
             raise failure("the enclave has exited, and restarts until 'tools/host/application stop'. "
                           "If the log shows no cause, stop it, and start it with --debug-mode")
-        if not is_ready and "agent.ready" in journal(*LOG, since, lines=LOG_LINES_MAX):
+        if not is_ready and "agent.exec" in journal(*LOG, since, lines=LOG_LINES_MAX):
             deadline, is_ready = time.monotonic() + SETTLE_S, True
     if not is_ready:
-        raise failure(f"the enclave keeps running, but has not logged agent.ready within {wait_s} s. "
-                      "Either no node accepts it, or the agent lacks --log-vsock 10001")
+        raise failure(f"the enclave keeps running, but has not logged agent.exec within {wait_s} s. "
+                      "It waits for a node, a key or a secret, or its agent lacks --log-vsock 10001")
+    write(CONFIRMED, b"")
 
 
 def start(request: Json) -> Json:
@@ -110,27 +113,28 @@ def start(request: Json) -> Json:
         write(UNITS / source.name, source.read_bytes())
     install.units()
     settings = f"CPUS={request['cpus']}\nMEMORY_MIB={request['memory_mib']}\n"
-    is_new = not (is_active(ENCLAVE) and has_text(SETTINGS, settings)
-                  and (STATE / "app.eif").read_bytes() == image)
-    if is_new:
-        replace_image(request, image, settings)
     run("systemctl", "enable", install.ALLOCATOR)
     run("systemctl", "enable", "--now", *SHARED)
     set_relays(relays)
+    waits = request["wait_s"] > 0 and not request["is_debug"]
+    is_new = not (is_active(ENCLAVE) and has_text(SETTINGS, settings)
+                  and (STATE / "app.eif").read_bytes() == image and (CONFIRMED.exists() or not waits))
+    if is_new:
+        replace_image(request, image, settings)
     run("systemctl", "disable" if request["is_debug"] else "enable", ENCLAVE)
-    since = f"--since=@{time.time():.3f}"
+    enclave, since = DEBUG if request["is_debug"] else ENCLAVE, f"--since=@{time.time():.3f}"
     try:
-        run("systemctl", "start", DEBUG if request["is_debug"] else ENCLAVE)
+        run("systemctl", "start", enclave)
     except Failure:
-        raise Failure(f"the enclave did not start:\n{journal('--unit=' + ENCLAVE, since)}")
-    is_ready = is_new and request["wait_s"] > 0 and not request["is_debug"]
+        raise Failure(f"the enclave did not start:\n{journal('--unit=' + enclave, since)}")
+    is_ready = is_new and waits
     if is_ready:
         wait_for_agent(since, request["wait_s"])
-    else:
-        time.sleep(0.5)  # systemd calls a relay started before it has bound its port.
-    for unit in (*SHARED, *map(relay_unit, relays)):
+    else:  # systemd calls most units started as soon as it has forked.
+        time.sleep(SETTLE_S if request["is_debug"] else 0.5)
+    for unit in (enclave, *SHARED, *map(relay_unit, relays)):
         if not is_active(unit):
-            raise Failure(f"the enclave runs, but {unit} does not:\n{journal('--unit=' + unit)}")
+            raise Failure(f"{unit} has exited:\n{journal('--unit=' + unit, lines=SHOWN_LINES)}")
     return {"is_new": is_new, "is_ready": is_ready}
 
 

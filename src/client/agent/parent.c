@@ -176,6 +176,9 @@ static void start_application(struct parent *p) {
         LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway", command[0]);
     }
     p->is_held = false;
+    /* tools/host/application waits for this line. */
+    log_line(p->options->log_port != 0 ? LOG_INFO : LOG_DEBUG, "agent.exec", "command=%s",
+             command[0]);
     const pid_t child = fork_bound(SIGTERM);
     if (child == 0) {
         (void)dup2(p->first_stdout, STDOUT_FILENO);

@@ -232,6 +232,8 @@ def run(net: Devnet, options: argparse.Namespace) -> int:
         stack.enter_context(security_module(work, pcrs, options.role))
         parent = stack.enter_context(contextlib.closing(Parent(net, work, options.ports)))
         open_ports(net, parent, settings.command, options)
+        if "--log-output" not in settings.command and not options.debug_mode:
+            say("warning: a real host sees the program's output only with the agent's --log-output")
         env = {**{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")},
                **settings.env}
         if not settings.workdir:  # Such an image has the agent on its PATH.
@@ -239,9 +241,9 @@ def run(net: Devnet, options: argparse.Namespace) -> int:
             env["PATH"] += f":{work}"
         agent = subprocess.Popen(
             [*isolation(settings, work / "root", options.isolate), "setpriv", "--pdeathsig", "KILL",
-             "env", "-i", *map("=".join, env.items()), agent_program(net), "--simulate", str(work),
-             *settings.command[1:]], cwd=work / "root", env={"PATH": DOCKER_PATH},
-            start_new_session=True)
+             "prlimit", "--nofile=1024:", "env", "-i", *map("=".join, env.items()), agent_program(net),
+             "--simulate", str(work), *settings.command[1:]],
+            cwd=work / "root", env={"PATH": DOCKER_PATH}, start_new_session=True)
         stack.callback(stop, [{"pid": agent.pid, "started": started_at(agent.pid)}])
         status = agent.wait()
     return status if status >= 0 else 128 - status

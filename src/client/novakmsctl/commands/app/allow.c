@@ -317,6 +317,7 @@ static void tell_start(const struct ctl_target *t, const struct wish *w,
     static const struct app_nodes usual = { .ports = { 8001, 8002, 8003 }, .count = 3 };
     const struct app_nodes *ports = t->doc.file.nodes.count > 0 ? &t->doc.file.nodes : &usual;
     size_t count = 0;
+    bool has_slot = false;
     printf("Next, set up the parent instance's allocator and relays, and run the image. Add "
            "--publish PORT\n"
            "for each port that the agent exposes:\n    tools/host/application start ");
@@ -326,10 +327,16 @@ static void tell_start(const struct ctl_target *t, const struct wish *w,
         if (!is_repeated(urls, i)) {
             printf("%s%u=%s:%u", count > 0 ? "," : "", (unsigned)ports->ports[count],
                    urls->at[i].host, relay_port(&urls->at[i]));
+            has_slot = has_slot || relay_port(&urls->at[i]) != urls->at[i].port;
             count++;
         }
     }
     printf("%s\n", count == 0 ? "NODE_HOSTS" : "");
+    if (has_slot) {
+        printf("Hosts that 0.5.0 installed lack port %u; use the ports that `novakmsctl nodes` "
+               "lists.\n",
+               CLIENT_PORT);
+    }
 }
 
 static void tell_older(const struct ctl_target *t, const struct wish *w) {

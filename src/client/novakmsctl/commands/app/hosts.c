@@ -190,8 +190,7 @@ void ctl_hosts_tell_build(const struct ctl_options *o, const struct ctl_document
     t.o.app_id = doc->file.app_id;
     printf(
         "To deploy, commit the file, and copy it and novakms-agent into an image with no CMD, and\n"
-        "the ENTRYPOINT `/usr/bin/novakms-agent --app /novakms.app -- PROGRAM`, with absolute "
-        "paths.\n"
+        "the ENTRYPOINT `/usr/bin/novakms-agent --log-vsock 10001 --app /novakms.app -- PROGRAM`.\n"
         "Then build the image with the nodes' kernel (docs/developers/tutorial.md), and allow it:\n"
         "    docker build -t app .\n"
         "    NITRO_CLI_BLOBS=blobs nitro-cli build-enclave --docker-uri app --output-file "
