@@ -110,11 +110,11 @@ def run_enclave(timeout_s: float) -> Json:
     record: Json = {"facts": host_facts()}
     connections = {name: Connection(address) for name, address in ADDRESSES.items()}
     try:
+        connections["vsock-out"].start()
         start_relays()
         SELF_TEST.start()
         record["has_booted"] = True
-        for connection in connections.values():
-            connection.start()
+        connections["vsock-in"].start()
         deadline = time.monotonic() + timeout_s
         while SELF_TEST.is_running():
             if any(connection.has_ended() for connection in connections.values()):
