@@ -130,6 +130,17 @@ def test_start_can_be_repeated_after_each_failure(operator: Operator) -> None:
                                               status=1)
 
 
+def test_a_running_enclave_occupies_whole_pages(operator: Operator) -> None:
+    root = operator.host("one")
+    operator.enclaves("start", "--memory=512", operator.image("old"), "one")
+    for size_kib, count in (2048, 0), (1024 * 1024, 1):  # As version 0.5.0 reserved them.
+        folder = root / f"sys/kernel/mm/hugepages/hugepages-{size_kib}kB"
+        folder.mkdir(exist_ok=True)
+        (folder / "nr_hugepages").write_text(str(count))
+    assert "only 2 and 0 left" in operator.enclaves("start", "--memory=512", operator.image("new"),
+                                                    "one", status=1)
+
+
 def connect(root: Path, port: int = 8442) -> socket.socket:
     caller = socket.socket(socket.AF_UNIX)
     caller.settimeout(DEADLINE_S)

@@ -87,12 +87,17 @@ def whole_gib(memory_mib: int) -> int:
     return -(-memory_mib // 1024) * 1024
 
 
+def pages() -> dict[int, int]:
+    """Returns the number of reserved pages of each size in KiB."""
+    return {int(folder.name[len("hugepages-"):-len("kB")]): int((folder / "nr_hugepages").read_text())
+            for folder in (ROOT / "sys/kernel/mm/hugepages").iterdir()}
+
+
 def pool() -> tuple[int, int]:
     """Returns the CPUs and the MiB that are reserved for enclaves, whether in use or not."""
     cpus = (ROOT / "sys/module/nitro_enclaves/parameters/ne_cpus").read_text().strip()
     ranges = [part.split("-") for part in cpus.split(",") if part[:1].isdigit()]
-    kib = sum(int(folder.name[len("hugepages-"):-len("kB")]) * int((folder / "nr_hugepages").read_text())
-              for folder in (ROOT / "sys/kernel/mm/hugepages").iterdir())
+    kib = sum(size * count for size, count in pages().items())
     return sum(int(ends[-1]) - int(ends[0]) + 1 for ends in ranges), kib // 1024
 
 
@@ -103,10 +108,12 @@ def reserve(cpus: int, memory_mib: int, slot_count: int) -> None:
     running = [slot.settings() for slot in SLOTS if slot.is_running()]
     if running or any((ROOT / "run/nitro_enclaves").glob("*.sock")):
         free_cpus = have_cpus - sum(int(settings["CPUS"]) for settings in running)
-        free_mib = have_mib - sum(int(settings["MEMORY_MIB"]) for settings in running)
+        used_mib = [int(settings["MEMORY_MIB"]) for settings in running]
+        free_mib = have_mib - sum(used_mib if pages().get(2048) else map(whole_gib, used_mib))
         if free_cpus < cpus or free_mib < memory_mib:
             raise Failure(f"the enclave needs {cpus} CPUs and {memory_mib} MiB, but the pool has only "
-                          f"{free_cpus} and {free_mib} left. It cannot grow while an enclave runs")
+                          f"{free_cpus} and {free_mib} left. It cannot grow while an enclave runs. "
+                          "Choose a smaller size or another host, or first stop this host's enclave")
         return
     cpus = max(have_cpus, cpus * slot_count)
     memory_mib = max(have_mib, whole_gib(memory_mib) * slot_count)

@@ -90,7 +90,8 @@ def judge(record: Json, image: Image, role: Optional[str] = None) -> dict[str, R
     results["boot"] = Result("passed", "init has signaled the host")
     if "kernel" in facts:
         version = [int(number) for number in re.findall("[0-9]+", facts["kernel"][1])[:3]]
-        results["kernel"] = verdict(version >= KERNEL_MIN, "Linux " + facts["kernel"][1])
+        results["kernel"] = verdict(version >= KERNEL_MIN, f"Linux {facts['kernel'][1]}; only the "
+                                    "version is checked, not whether it has AWS's vsock patch")
     for name, connection in record["connections"].items():
         if not connection["lines"]:
             cause = results[name].text if name in results else "the enclave's program sent nothing"
