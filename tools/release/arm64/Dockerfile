@@ -24,9 +24,9 @@ RUN rm -r /opt/mbedtls && /usr/local/src/mbedtls /opt/mbedtls
 RUN rm -r /opt/libcurl && /usr/local/src/libcurl /opt/libcurl
 COPY . ./
 RUN cmake -S . -B build -G Ninja -DNOVA_STATIC=ON -DNOVA_TESTS=OFF -DNOVA_LINES_ONLY=ON \
-    && tools/release/install build /programs novakms-agent novakmsctl
+    && tools/release/install build /programs novakms-agent novakmsctl && ninja -C build novakms-agent-development
 
 FROM scratch
 COPY --from=build /programs/ /
-# Only for tools/release/arm64/test. It is static, and Debian 12's version lacks system calls that the agent needs.
-COPY --from=build /usr/bin/qemu-aarch64 /emulator/
+# Only for tools/release/arm64/test. This QEMU is static, and Debian 12's lacks system calls that the agent needs.
+COPY --from=build /usr/bin/qemu-aarch64 /nova-kms/build/bin/novakms-agent-development /testing/
