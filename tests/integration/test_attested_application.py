@@ -169,9 +169,9 @@ def test_the_tutorials_service_responds_and_calls_an_rpc_server(story: Story) ->
     story.net.chain.rpc("anvil_setBalance", story.address, hex(1234))
     devnet_example.allow(story.people, story.home / "pcrs-variant.json")
     with contextlib.ExitStack() as stack:
-        log = Enclave(stack, story.net, story.home / "pcrs-variant.json", "--publish=0:8000").log
-        eventually("the service listens", lambda: "listening on" in log.read_text())
-        address, = re.findall(r"(\S+) leads to the enclave's port", log.read_text())
+        enclave = Enclave(stack, story.net, story.home / "pcrs-variant.json", "--publish=0:8000")
+        eventually("the service listens", lambda: "listening on" in enclave.log.read_text())
+        address, = re.findall(r"(\S+) leads to the enclave's port", enclave.output.read_text())
         response = run("curl", "-sS", f"http://{address}/ada@example.com").stdout
         assert json.loads(response) == {"wei": 1234}
 

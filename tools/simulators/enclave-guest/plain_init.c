@@ -9,7 +9,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -53,7 +52,9 @@ int main(void) {
     guest_require(pid >= 0, "start", cmd.text);
     if (pid == 0) {
         (void)setsid();
-        (void)setenv("PATH", "/sbin:/usr/sbin:/bin:/usr/bin", 1); /* Not the image's. */
+        static char path[] = "PATH=/sbin:/usr/sbin:/bin:/usr/bin"; /* Not the image's. */
+        static char *own[] = { path, NULL };
+        environ = own;
         (void)execvpe(cmd.text, cmd.items, env.items);
         perror(cmd.text);
         _exit(127);
