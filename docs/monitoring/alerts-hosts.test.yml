@@ -112,3 +112,20 @@ tests:
         eval_time: 37m
         exp_samples:
           - { labels: '{alertname="NovaKmsSupervisorGasLow"}', value: 1 }
+
+  - name: a_supervisor_does_not_delay_the_page_for_an_outage
+    interval: 1m
+    input_series:
+      - series: 'nova_supervisor_paused'
+        values: "0x10"
+      - series: 'nova_kms_serving{job="nova-kms",instance="x:8000",kms_host="x",kms_slot="a"}'
+        values: "1x2 0x8"
+      - series: 'nova_kms_serving{job="nova-kms",instance="y:8000",kms_host="y",kms_slot="a"}'
+        values: "1x2 0x8"
+      - series: 'nova_kms_serving{job="nova-kms",instance="z:8000",kms_host="z",kms_slot="a"}'
+        values: "1x2 0x8"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsNotServing"}', value: 3 }

@@ -14,12 +14,13 @@ groups:
 
   - name: nova-kms-service
     rules:
-      # A host is covered while one of its slots serves. A supervisor gets five minutes to replace its node.
+      # A host is covered while one of its slots serves. While most nodes serve, a supervisor gets five minutes to replace one.
       - record: nova_kms:covered_hosts
         expr: >-
           max by (job, kms_host) (nova_kms_serving{kms_host!=""}) == 1
           or max by (job, kms_host) (max_over_time(nova_kms_serving{kms_host!=""}[5m])) == 1
           and on () nova_supervisor_paused == 0
+          and on (job) sum by (job) (nova_kms_serving) > scalar(nova_kms:expected_instances) / 2
       # Nodes that need not serve, such as an upgrade's new node before the approval, and its old node at the end.
       - record: nova_kms:standby
         expr: nova_kms_serving == 0 and on (job, kms_host) nova_kms:covered_hosts

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from chain import Chain, LiveNode, await_refusal, derive
+from chain import SAMPLE_APP, Chain, LiveNode, await_refusal, derive
 from chain_sources import Sources
 from devnet_sources import Source
 from harness import CallError, Wallet
@@ -21,7 +21,7 @@ from harness import CallError, Wallet
 DEFAULTS = dict.fromkeys(("KMS_NODE_TICK_SECONDS", "REGISTRY_REFRESH_SECONDS", "HASH_CONFIRMATIONS",
                           "REGISTRY_CACHE_TTL_SECONDS", "CONFIRMATION_SECONDS"))
 IDLE, BUDGET = 20, 38  # Calls a minute.
-SLACK = 10  # A minute's window can hold an additional refresh, and the reads of every fifth minute.
+SLACK = 7  # A window can hold an additional refresh, and the reads of every fifth minute.
 
 
 @pytest.fixture(scope="module")
@@ -97,7 +97,7 @@ def test_a_guide_causes_no_calls(chain: Chain, node: LiveNode, sources: Sources)
     idle = rate("idle", sources[2], 5)
     with repeating(lambda: (visit(node, "RotationService/GetRotation"), node.page("/status"))):
         watched = rate("watched", sources[2], 0)
-    assert max(idle, watched) < IDLE + SLACK
+    assert idle + watched <= 2 * IDLE + SLACK
 
 
 def test_visitors_cannot_exceed_the_budget(chain: Chain, node: LiveNode, sources: Sources) -> None:
@@ -115,11 +115,13 @@ def test_visitors_cannot_exceed_the_budget(chain: Chain, node: LiveNode, sources
     with node.connect_app() as conn, repeating(lambda: derive(conn)), repeating(flood):
         flooded = rate("flooded", sources[2], 75)
         check_revocation(chain, node)
+        began = time.monotonic()
+        node.eventually("an owner", lambda: not visit(node, "OwnerService/GetOwner", app_id=SAMPLE_APP))
+        assert time.monotonic() - began < 30
     for conn in waiting:
         conn.close()
     assert IDLE < flooded < BUDGET + SLACK
-    for what in "owners", "signatures":
-        assert any(f"too many {what}" in text for text in said), said
+    assert any("too many signatures" in text for text in said), said
 
 
 def test_refusals_lower_the_rate(node: LiveNode, sources: Sources) -> None:

@@ -5,6 +5,7 @@
 #define CALL INT64_C(60000)
 #define DEFAULT_REFRESH_MS 10000
 #define DEFAULT_TICK_MS 60000
+#define FAILURE_COUNT_MAX 4u
 #define POOL_MAX (30 * CALL)
 /* A node polls the chain until it serves, so its own account is larger at first. */
 #define START_MS 300000u
@@ -83,8 +84,17 @@ void budget_spend(struct budget *budget, enum budget_account account, uint32_t c
     budget->balances[account] = clamp(balance + drawn, -capacity, capacity);
 }
 
+void budget_note_result(struct budget *budget, enum budget_account account, bool has_result) {
+    const bool has_timer = account == BUDGET_NODE || account == BUDGET_REFRESH;
+    budget->failure_counts[account] =
+        has_result || !has_timer ? 0 : budget->failure_counts[account] + 1;
+}
+
 uint32_t budget_wait_ms(struct budget *budget, enum budget_account account, uint64_t now_ms) {
     refill(budget, now_ms);
+    if (budget->failure_counts[account] >= FAILURE_COUNT_MAX) {
+        return (uint32_t)budget->cfg.tick_ms;
+    }
     const int64_t debt = -(budget->balances[account] + budget->pool);
     return debt < 0 ? 0
                     : (uint32_t)clamp(debt / income_of(budget, account), 1,

@@ -14,7 +14,7 @@ enum budget_account {
     BUDGET_NODE,    /* The node's own membership, the secret's hash and its generations. */
     BUDGET_REFRESH, /* The periodic read of members and wallets in use, which finds revocations. */
     BUDGET_HAND_OVER, /* Members that request a secret. */
-    BUDGET_KNOWN,     /* Members and permitted wallets that connect. */
+    BUDGET_KNOWN,     /* Members and permitted wallets that connect, and accepted signatures. */
     BUDGET_UNKNOWN,   /* Other wallets. Anybody can drain this account and the next two. */
     BUDGET_OWNER,     /* Signatures of a contract that owns the cluster. */
     BUDGET_APPS,      /* The owners of apps, and their contracts' signatures. */
@@ -33,6 +33,7 @@ struct budget {
     uint64_t started_at_ms;
     uint64_t filled_at_ms;
     int64_t balances[BUDGET_ACCOUNT_COUNT];
+    uint32_t failure_counts[BUDGET_ACCOUNT_COUNT]; /* In a row. */
     int64_t pool;
 };
 
@@ -41,6 +42,9 @@ void budget_init(struct budget *budget, struct budget_cfg cfg, uint64_t now_ms);
 /* Records calls that are sent to each source. */
 void budget_spend(struct budget *budget, enum budget_account account, uint32_t call_count,
                   uint64_t now_ms);
+/* Records whether a call had a result. After a few failures in a row, the first two accounts have no credit
+ * until a read that their timer demands succeeds. */
+void budget_note_result(struct budget *budget, enum budget_account account, bool has_result);
 /* Returns 0 if the account has credit. Otherwise returns how long its own income needs to repay its debt,
  * but at most tick_ms. */
 uint32_t budget_wait_ms(struct budget *budget, enum budget_account account, uint64_t now_ms);

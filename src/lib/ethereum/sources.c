@@ -81,12 +81,13 @@ static uint32_t locked_take_votes(struct sources_poll *poll, size_t idx, struct 
 
 /* Pauses the source if it has refused the request. Anybody's contract can make an eth_call fail, so only a
  * failure to return the head counts, or a status that concerns the plan. */
-static bool locked_back_off(struct source *source, bool lacks_head) {
+static bool locked_back_off(struct source *source, bool is_head, bool has_vote) {
+    const bool lacks_head = is_head && !has_vote;
     const struct jsonrpc_reply reply = jsonrpc_last_reply(source->rpc);
     const uint64_t refresh_ms = source->sources->cfg.timers.refresh_ms;
     const uint64_t backoff_ms_max = BACKOFF_REFRESH_COUNT_MAX * refresh_ms;
     if (reply.status != 402 && reply.status != 429 && (reply.status == 0 || !lacks_head)) {
-        source->backoff_ms = 0;
+        source->backoff_ms = is_head ? source->backoff_ms : 0; /* Some limit only eth_call. */
         return false;
     }
     const uint64_t next_ms =
@@ -145,7 +146,7 @@ static void locked_serve(struct source *source, struct sources_poll *poll) {
         retry_ms = locked_take_votes(poll, source->idx, &attempt);
     }
     const bool is_refused =
-        locked_back_off(source, asks_head(poll) && !poll->votes[0].at[source->idx].is_cast);
+        locked_back_off(source, asks_head(poll), poll->votes[0].at[source->idx].is_cast);
     part->why = attempt.why;
     part->last_at_ms = part->attempt_count == 0 ? now_ms + retry_ms : part->last_at_ms;
     part->due_at_ms = now_ms + (RETRY_MS << part->attempt_count);

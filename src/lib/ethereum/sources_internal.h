@@ -41,7 +41,7 @@ struct source {
     pthread_t thread;
     bool has_thread;
     bool is_silent;      /* Its last request got no response. */
-    uint64_t backoff_ms; /* 0 unless it has refused its last request. */
+    uint64_t backoff_ms; /* Its last pause, or 0 once it has served a call. */
     uint64_t paused_until_ms;
     uint64_t chain_id_until_ms; /* Its chain id counts as checked until then. */
     struct sources_report report;

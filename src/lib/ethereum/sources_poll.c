@@ -178,6 +178,7 @@ static json_t *locked_take_item(struct sources_poll *poll, size_t idx) {
 static RC locked_answer(struct sources *sources, struct sources_poll *poll,
                         struct jsonrpc_batch *batch, struct status *why) {
     TRY(locked_await(sources, poll, SOURCES_WAIT_MAJORITY, why));
+    budget_note_result(&sources->budget, poll->account, winner_of(poll, 0) != NULL);
     ASSERT(batch->answer == NULL);
     batch->answer = json_array();
     for (size_t i = 0; i < batch->count; i++) {

@@ -558,16 +558,12 @@ struct app_query {
     struct registry_app *out;
 };
 
-static RC read_app(struct chain *chain, void *arg, struct status *why) {
-    const struct app_query *query = arg;
-    const uint64_t app_id = query->app_id;
-    struct registry_app *out = query->out;
+RC chain_read_app(struct chain *chain, struct chain_reads *reads, uint64_t app_id,
+                  struct registry_app *out, struct status *why) {
     const struct chain_want want = chain_want_app(app_id);
     struct abi_app app;
     struct span data = SPAN_EMPTY;
-    TRY(chain_refresh_head(chain, false, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
-    TRY(chain_read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, reads, &want, &data, why));
     struct rc rc = abi_decode_app(data, &app, why);
     if (rc.err == E_OK && app.id != 0 && app.id != app_id) {
         rc = FAIL(why, MALFORMED, "the app has a different id");
@@ -575,10 +571,20 @@ static RC read_app(struct chain *chain, void *arg, struct status *why) {
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, want.function, why);
     }
-    *out = (struct registry_app){ .is_found = app.id != 0,
-                                  .is_revoked = app.status == AUTH_APP_REVOKED,
-                                  .owner.wallet = app.owner };
-    out->owner.may_be_contract = out->is_found && chain_may_be_contract(chain, &app.owner);
+    *out =
+        (struct registry_app){ .is_found = app.id != 0,
+                               .is_revoked = app.status == AUTH_APP_REVOKED,
+                               .owner = { .wallet = app.owner, .may_be_contract = app.id != 0 } };
+    return OK;
+}
+
+static RC read_app(struct chain *chain, void *arg, struct status *why) {
+    const struct app_query *query = arg;
+    struct registry_signer *owner = &query->out->owner;
+    TRY(chain_refresh_head(chain, false, why));
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
+    TRY(chain_read_app(chain, &reads, query->app_id, query->out, why));
+    owner->may_be_contract = owner->may_be_contract && chain_may_be_contract(chain, &owner->wallet);
     return OK;
 }
 

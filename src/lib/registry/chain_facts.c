@@ -319,6 +319,10 @@ static RC begin(struct session *s) {
     s->is_done = calloc(s->reading->question_count + 1, sizeof(*s->is_done));
     ENSURE(s->is_done != NULL, NOMEM);
     count_asked(s->chain, s->reading);
+    for (size_t i = 0; i < s->reading->app_count; i++) {
+        const struct chain_want call = chain_want_app(s->reading->apps[i].app_id);
+        TRY(chain_reads_want(&s->reads, &call, &idx));
+    }
     if (s->reading->listing == NULL) {
         return OK;
     }
@@ -388,6 +392,12 @@ RC chain_read(struct chain *chain, const struct registry_reading *reading, struc
     }
     TRY(begin(&s));
     TRY(answer_all(&s));
+    for (size_t i = 0; i < reading->app_count; i++) {
+        struct registry_app_lookup *lookup = &reading->apps[i];
+        struct status ignored = { 0 }; /* read_app explains the failure later. */
+        lookup->is_read =
+            chain_read_app(chain, &s.reads, lookup->app_id, &lookup->app, &ignored).err == E_OK;
+    }
     if (listing == NULL || listing->rc.err != E_OK) {
         return OK;
     }

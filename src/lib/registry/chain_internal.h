@@ -179,6 +179,10 @@ RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_
  * read a block. */
 void chain_apply_stops(struct chain *chain, struct auth_facts *facts);
 
+/* Reads an app, unless reads already has it. Assumes that its owner may be a contract. */
+RC chain_read_app(struct chain *chain, struct chain_reads *reads, uint64_t app_id,
+                  struct registry_app *out, struct status *why);
+
 struct chain_want chain_want_app(uint64_t app_id);
 struct chain_want chain_want_version(uint64_t app_id, uint64_t version_id);
 struct chain_want chain_want_list(struct chain *chain, uint64_t app_id);

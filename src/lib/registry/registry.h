@@ -48,6 +48,8 @@ struct registry_reading {
     struct registry_question *const *questions;
     size_t question_count;
     struct registry_listing *listing; /* NULL if no listing is wanted. */
+    struct registry_app_lookup *apps; /* Only the chain reads these. */
+    size_t app_count;
 };
 
 /* Every read rereads this many known wallets in full, in rotation. They fit into the call at no
@@ -77,6 +79,13 @@ struct registry_app {
     bool is_found;
     bool is_revoked;
     struct registry_signer owner; /* The wallet is zero if a registry file names no owner. */
+};
+
+/* An app that is looked up together with wallets. Its owner is not checked for code. */
+struct registry_app_lookup {
+    uint64_t app_id;
+    bool is_read;
+    struct registry_app app;
 };
 
 struct registry;

@@ -272,6 +272,8 @@ static void ask_source(struct registry_service *service, bool is_round, struct r
     struct registry_listing listing = { 0 };
     const struct registry_reading reading = { .questions = service->asked,
                                               .question_count = service->taken_count,
+                                              .apps = service->taken_apps,
+                                              .app_count = service->taken_app_count,
                                               .listing = is_round ? &listing : NULL };
     out->rc = service->source->ops->read(service->source, &reading, &out->why);
     status_complete(&out->why, out->rc);
@@ -338,12 +340,17 @@ static void locked_read(struct registry_service *service, enum budget_account ac
     for (size_t i = 0; i < REGISTRY_URGENCY_COUNT; i++) {
         has_part[i] = service->waiting[i].count > 0 && !is_round;
     }
-    locked_take_waiting(service);
+    /* What visitors have added to a round may be why it failed, so the next round goes without. */
+    if (!is_round || service->source->sources == NULL || service->members_failure.text[0] == '\0') {
+        locked_take_waiting(service);
+        registry_service_take_apps(service);
+    }
     service->stats.read_count++;
     service->stats.lookup_count += service->taken_count;
     (void)pthread_mutex_unlock(&service->lock);
     ask_source(service, is_round, &result);
     (void)pthread_mutex_lock(&service->lock);
+    registry_service_finish_apps(service);
     if (result.rc.err != E_OK) {
         locked_fail(service, &result.why, err_class(result.rc.err) != ERR_PEER);
     }
@@ -477,7 +484,8 @@ RC registry_service_init(struct registry_service **out, struct registry **source
     TRY(memory_init(service));
     registry_checks_init(&service->checks, clock_mono_ms());
     registry_checks_init(&service->app_checks, clock_mono_ms());
-    service->app_checks.app_refresh_ms = service->cfg.refresh_ms;
+    registry_checks_init(&service->app_lookups, clock_mono_ms());
+    service->app_lookups.app_refresh_ms = service->cfg.refresh_ms;
     service->source = *source;
     struct rc rc = thread_init(service);
     if (rc.err != E_OK) {

@@ -18,23 +18,63 @@ bool registry_service_has_credit(const struct registry_service *service,
     return sources_wait_ms(service->source->sources, account) == 0;
 }
 
+void registry_service_take_apps(struct registry_service *service) {
+    for (size_t i = 0; i < REGISTRY_CHECK_COUNT && service->source->sources != NULL; i++) {
+        const struct registry_check *check = &service->app_lookups.at[i];
+        if (check->is_pending) {
+            service->taken_apps[service->taken_app_count++] =
+                (struct registry_app_lookup){ .app_id = check->app_id };
+        }
+    }
+}
+
+void registry_service_finish_apps(struct registry_service *service) {
+    const struct status none = { 0 };
+    for (size_t k = 0; k < service->taken_app_count; k++) {
+        const struct registry_app_lookup *lookup = &service->taken_apps[k];
+        for (size_t i = 0; i < REGISTRY_CHECK_COUNT && lookup->is_read; i++) {
+            struct registry_check *check = &service->app_lookups.at[i];
+            if (check->app_id == lookup->app_id) {
+                check->app = lookup->app;
+                registry_check_finish(check, OK, &none, clock_mono_ms());
+            }
+        }
+    }
+    service->taken_app_count = 0;
+}
+
+/* Lookups come last if they can also join a read. */
+static struct registry_check *next_for_app(struct registry_service *service) {
+    const bool can_join = service->source->sources != NULL;
+    struct registry_check *check =
+        registry_checks_next(can_join ? &service->app_checks : &service->app_lookups);
+    return check != NULL
+               ? check
+               : registry_checks_next(can_join ? &service->app_lookups : &service->app_checks);
+}
+
 bool registry_service_check_next(struct registry_service *service) {
     struct registry *source = service->source;
-    struct registry_check *check = registry_service_has_credit(service, BUDGET_OWNER)
-                                       ? registry_checks_next(&service->checks)
-                                       : NULL;
     struct registry_app app = { 0 };
     struct status why = { 0 };
     const uint64_t began_ms = clock_mono_ms();
+    const size_t turn = service->checks.turn;
+    struct registry_check *check = registry_checks_next(&service->checks);
+    const enum budget_account account =
+        check != NULL && check->was_accepted ? BUDGET_KNOWN : BUDGET_OWNER;
+    if (!registry_service_has_credit(service, account)) {
+        service->checks.turn = turn; /* The check keeps its place. */
+        check = NULL;
+    }
     const bool is_for_app = check == NULL;
     if (is_for_app && service->apps_paid_until_ms <= began_ms + APP_BURST_MS &&
         registry_service_has_credit(service, BUDGET_APPS)) {
-        check = registry_checks_next(&service->app_checks);
+        check = next_for_app(service);
     }
     if (check == NULL) {
         return false;
     }
-    source->account = is_for_app ? BUDGET_APPS : BUDGET_OWNER;
+    source->account = is_for_app ? BUDGET_APPS : account;
     (void)pthread_mutex_unlock(&service->lock);
     struct rc rc = check->app_id == 0 ? source->ops->check_signature(source, &check->what, &why)
                                       : source->ops->read_app(source, check->app_id, &app, &why);
@@ -60,7 +100,8 @@ bool registry_service_check_next(struct registry_service *service) {
 RC registry_service_app(struct registry_service *service, uint64_t app_id, struct registry_app *out,
                         struct status *why) {
     (void)pthread_mutex_lock(&service->lock);
-    struct rc rc = registry_checks_ask_app(&service->app_checks, app_id, clock_mono_ms(), out, why);
+    struct rc rc =
+        registry_checks_ask_app(&service->app_lookups, app_id, clock_mono_ms(), out, why);
     (void)pthread_cond_signal(&service->wake);
     (void)pthread_mutex_unlock(&service->lock);
     out->owner.owns_app = true;

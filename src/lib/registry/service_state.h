@@ -40,6 +40,8 @@ struct registry_service {
     struct question **taken; /* This and the next: the current read. Registry thread only. */
     struct registry_question **asked;
     size_t taken_count;
+    struct registry_app_lookup taken_apps[REGISTRY_CHECK_COUNT];
+    size_t taken_app_count;
     size_t whole_turn;                     /* The next wallet to be reread in full. */
     struct registry_members *members_next; /* Registry thread only. */
     pthread_t thread;
@@ -67,14 +69,19 @@ struct registry_service {
     struct registry_living alive; /* Also has the instances that run but get no priority. */
     struct registry_silent silent;
     struct registry_checks checks;     /* For KMSRegistry's owner. */
-    struct registry_checks app_checks; /* For the owners of apps. */
-    uint64_t apps_paid_until_ms;       /* The time budget of app_checks. */
+    struct registry_checks app_checks; /* For the signatures of apps' owners. */
+    struct registry_checks app_lookups;
+    uint64_t apps_paid_until_ms; /* The time budget of these two. */
     struct registry_service_stats stats;
 };
 
 /* Returns true if the chain sources' budget allows a read, or if there is no such budget. */
 bool registry_service_has_credit(const struct registry_service *service,
                                  enum budget_account account);
+/* With chain sources, the pending lookups of apps join each read of wallets, where they cost no call. The
+ * registry thread calls these before and after the read, with the lock held. */
+void registry_service_take_apps(struct registry_service *service);
+void registry_service_finish_apps(struct registry_service *service);
 /* Makes one pending check. The registry thread calls it with the lock held, which it releases meanwhile.
  * Returns false if no check is pending, or the budget allows none. */
 bool registry_service_check_next(struct registry_service *service);

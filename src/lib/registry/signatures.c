@@ -25,17 +25,31 @@ static struct registry_check *find(struct registry_checks *checks,
     return NULL;
 }
 
+static bool expires_before(const struct registry_check *a, const struct registry_check *b) {
+    return a->was_accepted != b->was_accepted ? b->was_accepted : a->until_ms < b->until_ms;
+}
+
 /* Returns the slot whose result expires first. Invalid signatures expire soon, so they displace each other
  * and not the accepted ones. */
 static struct registry_check *find_free(struct registry_checks *checks) {
     struct registry_check *best = NULL;
+    struct registry_check *oldest = NULL; /* Of the accepted signatures. */
+    size_t accepted_count = 0;
     size_t pending_count = 0;
     for (size_t i = 0; i < REGISTRY_CHECK_COUNT; i++) {
         struct registry_check *check = &checks->at[i];
+        if (check->was_accepted) {
+            accepted_count++;
+            oldest = oldest == NULL || expires_before(check, oldest) ? check : oldest;
+        }
         pending_count += check->is_pending ? 1 : 0;
-        if (!check->is_pending && (best == NULL || check->until_ms < best->until_ms)) {
+        if (!check->is_pending && (best == NULL || expires_before(check, best))) {
             best = check;
         }
+    }
+    /* Accepted signatures must leave space for new ones. */
+    if (oldest != NULL && accepted_count > REGISTRY_CHECK_COUNT / 2) {
+        oldest->was_accepted = false;
     }
     return pending_count < REGISTRY_CHECK_COUNT / 2 ? best : NULL;
 }
@@ -44,7 +58,7 @@ static struct registry_check *find_free(struct registry_checks *checks) {
  * slot, or NULL if the budget or the queue is exhausted. The caller fills a slot that is not pending. */
 static struct registry_check *admit(struct registry_checks *checks, struct registry_check *check,
                                     uint64_t now_ms) {
-    if (check != NULL && check->is_pending) {
+    if (check != NULL && (check->is_pending || check->was_accepted)) {
         return check;
     }
     check = check != NULL ? check : find_free(checks);
@@ -69,13 +83,16 @@ RC registry_checks_ask(struct registry_checks *checks, const struct registry_sig
     if (check != NULL && now_ms < check->until_ms) {
         return use(check, "the signer's contract cannot be called", now_ms, why);
     }
+    const bool was_accepted = check != NULL && check->was_accepted;
     check = admit(checks, check, now_ms);
     if (check == NULL) {
         return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
                         "too many signatures are being checked on chain; try again");
     }
     if (!check->is_pending) {
-        *check = (struct registry_check){ .what = *what, .is_pending = true };
+        *check = (struct registry_check){ .what = *what,
+                                          .is_pending = true,
+                                          .was_accepted = was_accepted };
     }
     return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
                     "the signature is being checked on chain; try again");
@@ -107,11 +124,10 @@ RC registry_checks_ask_app(struct registry_checks *checks, uint64_t app_id, uint
 }
 
 struct registry_check *registry_checks_next(struct registry_checks *checks) {
-    /* Forged signatures must not make an accepted signature of the cluster's owner expire. */
+    /* Forged signatures must not stop the backups, whose permission was accepted before. */
     for (size_t i = 0; i < REGISTRY_CHECK_COUNT; i++) {
         struct registry_check *check = &checks->at[i];
-        const bool is_for_cluster = check->app_id == 0 && check->what.gas_max == 0;
-        if (check->is_pending && is_for_cluster && check->until_ms != 0) {
+        if (check->is_pending && check->was_accepted) {
             return check;
         }
     }
@@ -134,6 +150,7 @@ void registry_check_finish(struct registry_check *check, struct rc rc, const str
     check->refresh_at_ms = now_ms + (is_app ? check->refresh_ms : REGISTRY_CHECK_REFRESH_MS);
     if (is_decided) {
         check->result = rc.err;
+        check->was_accepted = rc.err == E_OK && !is_app && check->what.gas_max == 0;
         check->until_ms = now_ms + (rc.err == E_OK ? accepted_ms : REGISTRY_CHECK_DENIED_MS);
     } else if (now_ms >= check->until_ms) { /* A failed refresh leaves the result as it is. */
         check->result = E_UNAVAILABLE;

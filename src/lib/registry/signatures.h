@@ -24,6 +24,7 @@ struct registry_check {
     uint32_t refresh_ms;     /* Of an app. Its result expires after twice this time. */
     struct registry_app app; /* With E_OK. */
     bool is_pending;   /* It waits for the chain; `what` and app_id do not change meanwhile. */
+    bool was_accepted; /* For the cluster's owner. It outlasts the result, and gives priority. */
     enum err result;   /* E_OK, E_DENIED or E_UNAVAILABLE; valid before until_ms. */
     uint64_t until_ms; /* Monotonic, like the next. */
     uint64_t refresh_at_ms;

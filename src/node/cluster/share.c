@@ -24,6 +24,8 @@
  * for the same member's previous requests. A joining node makes one for each generation. */
 #define ATTESTATION_WAIT_MS_MAX 400u
 #define REFUSED_COUNT_MAX 16u
+#define NOT_HELD "this node does not hold the master secret with that hash"
+#define HALTED "the chain has halted, and no node gets a secret until it has caught up"
 
 struct share {
     struct share_cfg cfg;
@@ -32,7 +34,7 @@ struct share {
     uint64_t waited_ms;       /* Likewise. For attestation; see ATTESTATION_WAIT_MS_MAX. */
     struct wallet waited_for; /* Likewise. The latest requester. */
     bool was_idle;            /* Likewise. The queue has been empty since that request. */
-    /* Likewise. The latest members that were not admitted, by instance id modulo the count. */
+    /* Likewise. The latest members that were refused, by instance id modulo the count. */
     struct auth_instance refused[REFUSED_COUNT_MAX];
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
@@ -82,11 +84,25 @@ static void check_attestation(struct share *share, const struct auth_instance *r
     share->waited_ms += clock_mono_ms() - started_at_ms;
 }
 
+static bool lacks(const struct share *share, const uint8_t *hash) {
+    AUTO(secret_close) struct secret copy = { 0 };
+    return secret_init(&copy, KDF_MASTER_BYTES).err == E_OK &&
+           !keys_ring_copy(share->cfg.keys, hash, copy.ptr);
+}
+
 /* Keeps hand-overs within the chain sources' budget. A member may ask for days before its code is approved. */
 static bool may_read(struct share *share, const struct share_question *ask,
                      struct share_answer *answer) {
     if (share->cfg.chain.sources == NULL) {
         return true;
+    }
+    if (sources_halt_until_ms(share->cfg.chain.sources) != 0) {
+        refuse(answer, STATUS_UNAVAILABLE, HALTED);
+        return false;
+    }
+    if (lacks(share, ask->wanted_hash)) { /* Waiting members also ask each other. */
+        refuse(answer, STATUS_FAILED_PRECONDITION, NOT_HELD);
+        return false;
     }
     for (size_t i = 0; i < REFUSED_COUNT_MAX; i++) {
         if (wallet_equal(&share->refused[i].wallet, &ask->wallet) &&
@@ -121,11 +137,12 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         return false;
     }
     if (chain_is_halted(share->chain)) {
-        refuse(answer, STATUS_UNAVAILABLE,
-               "the chain has halted, and no node gets a secret until it has caught up");
+        refuse(answer, STATUS_UNAVAILABLE, HALTED);
         return false;
     }
+    struct auth_instance *refused = &share->refused[facts.instance.id % REFUSED_COUNT_MAX];
     if (!may_receive(share, &facts, answer)) {
+        *refused = facts.instance;
         return false;
     }
     if (!is_confirmed) {
@@ -139,12 +156,13 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
     receiver->version_id = facts.instance.version_id;
     if (envelope_public_parse(key, &receiver->key).err != E_OK) {
         refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is not a P-384 key");
+        *refused = facts.instance;
         return false;
     }
     check_attestation(share, &facts.instance);
     if (!admission_may_give(share->cfg.admission, &facts.instance, ask->wanted_hash,
                             &answer->why)) {
-        share->refused[facts.instance.id % REFUSED_COUNT_MAX] = facts.instance;
+        *refused = facts.instance;
         return false;
     }
     return true;
@@ -208,8 +226,7 @@ static RC seal(struct share *share, const struct share_question *ask,
     struct rotation_held held;
     if (!keys_generation_copy(share->cfg.keys, ask->wanted_hash, memory.ptr, &held) ||
         held.is_provisional) {
-        refuse(answer, STATUS_FAILED_PRECONDITION,
-               "this node does not hold the master secret with that hash");
+        refuse(answer, STATUS_FAILED_PRECONDITION, NOT_HELD);
         return ERR(NOT_FOUND);
     }
     const char *fault =

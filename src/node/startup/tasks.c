@@ -464,6 +464,19 @@ static RC run(struct tasks *tasks, const struct bootstrap_action *action,
     return ERR(INVALID);
 }
 
+/* Returns how long a task that has read the chain sources must rest. A registration may take days. */
+static uint32_t sources_pause_ms(const struct tasks *tasks, const struct bootstrap_event *event,
+                                 struct rc rc) {
+    struct sources *sources = tasks->cfg.chain.sources;
+    const uint32_t wait_ms = sources_wait_ms(sources, BUDGET_NODE);
+    const bool is_unregistered = sources != NULL && rc.err == E_OK &&
+                                 event->task == BOOTSTRAP_MEMBERSHIP &&
+                                 !event->result.membership.is_permitted;
+    const uint32_t poll_ms =
+        is_unregistered ? (uint32_t)tasks->cfg.config->registry_refresh_s * 1000 : 0;
+    return wait_ms > poll_ms ? wait_ms : poll_ms;
+}
+
 void tasks_do(struct tasks *tasks, const struct bootstrap_action *action,
               struct bootstrap_event *event) {
     tasks->why = (struct status){ 0 };
@@ -472,7 +485,7 @@ void tasks_do(struct tasks *tasks, const struct bootstrap_action *action,
     event->rest_ms = chain_take_rest_ms(tasks->chain);
     if (action->task == BOOTSTRAP_MEMBERSHIP || action->task == BOOTSTRAP_HASH ||
         action->task == BOOTSTRAP_SEND_TX || action->task == BOOTSTRAP_CHECK_TX) {
-        const uint32_t wait_ms = sources_wait_ms(tasks->cfg.chain.sources, BUDGET_NODE);
+        const uint32_t wait_ms = sources_pause_ms(tasks, event, rc);
         event->rest_ms = wait_ms > event->rest_ms ? wait_ms : event->rest_ms;
     }
     if (rc.err == E_OK) {

@@ -66,10 +66,26 @@ static void test_bursts(void **state) {
                      30000);
 }
 
+static void test_failures_leave_only_the_timers(void **state) {
+    (void)state;
+    struct budget budget;
+    budget_init(&budget, defaults, 0);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(budget_wait_ms(&budget, BUDGET_NODE, 0), 0);
+        budget_note_result(&budget, BUDGET_NODE, false);
+        budget_note_result(&budget, BUDGET_APPS, false);
+    }
+    assert_int_equal(budget_wait_ms(&budget, BUDGET_NODE, 0), defaults.tick_ms);
+    assert_int_equal(budget_wait_ms(&budget, BUDGET_APPS, 0), 0);
+    budget_note_result(&budget, BUDGET_NODE, true);
+    assert_int_equal(budget_wait_ms(&budget, BUDGET_NODE, 0), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_reader_exceeds_the_budget_or_starves_another),
         cmocka_unit_test(test_bursts),
+        cmocka_unit_test(test_failures_leave_only_the_timers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

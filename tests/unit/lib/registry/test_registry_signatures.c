@@ -93,6 +93,21 @@ static void test_invalid_signatures_have_a_budget(void **state) {
     assert_int_equal(ask(0, START_MS + 60000), E_OK);
 }
 
+static void test_forgeries_do_not_block_an_accepted_signature(void **state) {
+    (void)state;
+    uint64_t now_ms = START_MS + 2 * REGISTRY_CHECK_ACCEPTED_MS;
+    assert_int_equal(ask(0, START_MS), E_UNAVAILABLE);
+    assert_int_equal(answer(OK, START_MS), 1);
+    for (unsigned i = 1; i < 100; i++) { /* They use every slot, and then fill the queue. */
+        now_ms += 1000;
+        assert_int_equal(ask(i, now_ms), E_UNAVAILABLE);
+        assert_true(i > 50 || answer(ERR(DENIED), now_ms) == 1);
+    }
+    assert_int_equal(ask(0, now_ms), E_UNAVAILABLE);
+    registry_check_finish(registry_checks_next(&checks), OK, &why, now_ms);
+    assert_int_equal(ask(0, now_ms), E_OK);
+}
+
 #define APP_REFRESH_MS 10000u
 
 static enum err ask_app(uint64_t app_id, uint64_t now_ms) {
@@ -131,6 +146,7 @@ int main(void) {
         cmocka_unit_test_setup(test_a_refresh_can_revoke, setup),
         cmocka_unit_test_setup(test_a_result_is_for_one_contract_and_text, setup),
         cmocka_unit_test_setup(test_invalid_signatures_have_a_budget, setup),
+        cmocka_unit_test_setup(test_forgeries_do_not_block_an_accepted_signature, setup),
         cmocka_unit_test_setup(test_an_owner_expires_while_the_chain_is_unreadable, setup),
         cmocka_unit_test_setup(test_lookups_of_apps_have_a_budget, setup),
     };
