@@ -114,7 +114,7 @@ def test_no_selector_exports_another_key(own: tuple[int, Conn]) -> None:
         for rest in "", "@0", "@0/ed25519", "@0x" + ordinary.hex(), "#" + USERS, "@0/" + USERS:
             with fails(FAILED_PRECONDITION, "begins with .export/"):
                 call(kms, "ExportKey", name + rest, version=1, recipient=ANYBODY)
-    for rest in "@0x" + ordinary.hex(), "@0/ed25519":
+    for rest in "@0x" + ordinary.hex(), "@0/age":
         with fails(NOT_FOUND):
             call(kms, "ExportKey", USERS + rest, version=1, recipient=ANYBODY)
     for name in USERS, ".export/x/../../users":
@@ -134,9 +134,13 @@ def test_an_export_needs_an_enabled_version_and_a_recipient(own: tuple[int, Conn
             call(kms, "ExportKey", USERS, recipient=wrong)
     call(kms, "RotateKey", USERS)
     call(kms, "DisableKey", USERS, version=1)
-    with fails(FAILED_PRECONDITION, "disabled"):
-        call(kms, "ExportKey", USERS + "#ada", version=1, recipient=ANYBODY)
+    for rest in "#ada", "@0/ed25519#ada":
+        with fails(FAILED_PRECONDITION, "disabled"):
+            call(kms, "ExportKey", USERS + rest, version=1, recipient=ANYBODY)
     assert call(kms, "ExportKey", USERS, recipient=ANYBODY).public_key == future
+    call(kms, "DisableKey", USERS, version=2)
+    with fails(FAILED_PRECONDITION, "disabled"):
+        call(kms, "ExportKey", USERS + "@0/ed25519", version=3, recipient=ANYBODY)
 
 
 def test_each_export_is_logged_with_its_user_and_recipient(node: Node) -> None:
@@ -254,7 +258,7 @@ def test_only_the_right_wrapped_key_signs(own: tuple[int, Conn]) -> None:
         call(kms, "Sign", TREASURY, input=DIGEST, wrapped_key=right)
 
 
-def test_a_node_on_chain_has_no_stand_in(chain: Any, make_live_node: Any) -> None:
+def test_a_node_on_chain_has_no_stand_in_or_other_type(chain: Any, make_live_node: Any) -> None:
     node, wallet = make_live_node(), Wallet()
     chain.register(wallet.text, APP_ID)
     node.await_ready()
@@ -263,6 +267,9 @@ def test_a_node_on_chain_has_no_stand_in(chain: Any, make_live_node: Any) -> Non
         create(kms, TREASURY)
         with fails(INVALID_ARGUMENT, "wrapped_key: is damaged"):
             call(kms, "Sign", TREASURY, input=DIGEST, wrapped_key=b"stand-in")
+        create(kms, USERS)
+        with fails(NOT_FOUND, "knows of no loss"):
+            call(kms, "ExportKey", USERS + "@0/ed25519", version=1, recipient=ANYBODY)
 
 
 # --- the agent
@@ -290,7 +297,7 @@ def servers(*nodes: Node) -> list[object]:
 def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
     node = Node(tmp_path / "node", args=["--rpc", f"127.0.0.1:{free_port()}"])
     right, planted = wrap(APP_ID), wrap(APP_ID, secret=OTHER)
-    app = app_file(tmp_path, treasury_line(right), USERS_LINE)
+    app = app_file(tmp_path, treasury_line(right), USERS_LINE.replace("@0 current=1", "-2@0 current=2"))
 
     def use_both() -> bytes:
         with Agent(*app, *servers(node)) as agent:
@@ -309,7 +316,7 @@ def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
         ctl("rotate", "--yes", at=node)
         node.kill()
         with Agent("--dev-dir", node.start().dir) as careless:
-            create(careless, USERS, generation=1)
+            create(careless, USERS, "ed25519", generation=1)
             create(careless, TREASURY, "p256", generation=1)
             with agent_process.fails("INVALID_ARGUMENT", "wrapped_key:"):
                 call(careless, "GetPublicKey", TREASURY + "@1/secp256k1", version=1, wrapped_key=right)

@@ -432,6 +432,15 @@ def test_other_tools_read_an_exported_wallet(callers: Any, app_socket: Path, tmp
     assert shop.run_example("python", source).strip() == address
 
 
+def test_an_imported_key_has_no_statement(shop: Workshop, make_node: Any, tmp_path: Path) -> None:
+    line = f"key='.import/k ed25519 versions=1@0 current=1 public-key={'11' * 32} wrapped=AAAA'\n"
+    file = sdk_app.write_file(tmp_path, sdk_app.PRODUCTION_FILE + line)
+    with agent(make_node(), shop.dir / "agent/page", "--app", file) as path:
+        for name in SDKS:
+            with shop.start(name, NOVAKMS_SOCKET=path) as driver:
+                assert driver.call("GetPublicKey", {"name": ".import/k"})["statement"] == ""
+
+
 def test_known_wallets_follow_the_file_and_disables(callers: Any, make_node: Any, path: Path) -> None:
     def wallets(name: str, **more: Any) -> list[Any]:
         found = [callers[name]("Wallet", {"name": "users", "id": n, **more}) for n in (1, 2) * 3]

@@ -75,6 +75,6 @@ RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct 
 /* Derives the key that encrypts the app's stored values: V1, path "data_key", no context. */
 RC kdf_data_key(const struct kdf_app *app, uint8_t key[static KDF_DATA_KEY_BYTES]);
 
-/* Like kdf_derive, for the material of named keys (named_key.h), which never leaves the node. */
+/* Like kdf_derive, for the material of named keys (named_key.h). */
 RC kdf_derive_named(const struct kdf_app *app, const struct kdf_input *input,
                     uint8_t key[static KDF_NAMED_KEY_BYTES]);

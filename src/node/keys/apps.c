@@ -223,6 +223,14 @@ RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation
     return OK;
 }
 
+RC keys_apps_derive_uncached(const struct keys_apps *keys, uint64_t app_id, uint32_t generation,
+                             struct kdf_app *out) {
+    uint8_t hash[KEYS_HASH_BYTES] = { 0 };
+    ENSURE(keys->has_secret && keys_generation_hash(keys->ring, keys->hash, generation, hash),
+           UNAVAILABLE);
+    return keys_ring_derive(keys->ring, hash, app_id, out);
+}
+
 uint32_t keys_apps_newest(const struct keys_apps *keys) {
     return keys_generation_newest(keys->ring, keys->hash);
 }

@@ -33,6 +33,9 @@ RC keys_apps_get(struct keys_apps *keys, uint64_t app_id, const struct keys_app 
  * UNAVAILABLE also if the node does not use that generation. */
 RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation,
                     const struct kdf_app **out);
+/* Like keys_apps_derive, for an app id that an unauthenticated client has chosen. The caller closes *out. */
+RC keys_apps_derive_uncached(const struct keys_apps *keys, uint64_t app_id, uint32_t generation,
+                             struct kdf_app *out);
 /* Returns the newest generation of the selected master secret. Takes no lock. */
 uint32_t keys_apps_newest(const struct keys_apps *keys);
 /* Returns true if the node uses that generation. Takes a lock until it has once returned true. */

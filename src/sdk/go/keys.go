@@ -94,7 +94,11 @@ type PublicKey struct {
 }
 
 // Statement returns the signed statement as JSON. Anybody can check it with the package novakms/statement.
+// It returns nil for an imported key.
 func (k PublicKey) Statement() []byte {
+	if strings.HasPrefix(k.Name, ".import/") {
+		return nil
+	}
 	return fmt.Appendf(nil, `{"chain_id": %d, "kms_registry": %q, "generation": %d, "app_id": %d, `+
 		`"name": %q, "type": %q, "version": %d, "public_key": "0x%x", "signature": "0x%x"}`,
 		k.ChainID, k.KMSRegistry, k.Generation, k.AppID, k.Name, k.Type, k.Version, k.Raw, k.Signature)

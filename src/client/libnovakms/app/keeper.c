@@ -270,7 +270,8 @@ static void take_verification(struct keeper *k, const ProtobufCMessage *response
                          : key->wrapped.len > 0 && outcome->code == STATUS_INVALID_ARGUMENT) {
         status_set(&why, STATUS_FAILED_PRECONDITION,
                    "the imported key %s %s. Restore line %zu of the application file from its "
-                   "history, or import the key again",
+                   "history. If you still have the private key, you can instead remove the line "
+                   "and import the key again",
                    key->name,
                    response != NULL
                        ? "has another public key than its line"

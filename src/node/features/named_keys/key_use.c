@@ -130,13 +130,10 @@ enum dispatch_outcome key_use_read(struct key_use *use, bool is_fresh) {
         return DISPATCH_FAILED;
     }
     use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
-    /* A wrapped key opens only as its own type, so a wrongly recreated record need not lock its funds. */
-    const bool is_self_typed = named_key_is_imported(use->name) && named_key_can_sign(use->type);
-    if (use->is_retyped && named_key_has_prefix(use->name) && !is_self_typed) {
-        status_set(
-            &use->call->why, STATUS_NOT_FOUND,
-            "name: the key has the type %s, and a key under .export/ or .import/ has no other",
-            named_key_type_name(use->record.type));
+    /* Another signing type stays reachable, so that a wrongly recreated record locks no funds. */
+    if (use->is_retyped && named_key_has_prefix(use->name) && !named_key_can_sign(use->type)) {
+        status_set(&use->call->why, STATUS_NOT_FOUND,
+                   "name: a key under .export/ or .import/ only signs");
         return DISPATCH_FAILED;
     }
     use->record.type = use->is_retyped ? use->type : use->record.type;

@@ -73,7 +73,8 @@ enum dispatch_outcome named_keys_export_key(struct dispatch_worker *worker,
     }
     DISPATCH_TRY(key_use_take_selector(&use));
     DISPATCH_TRY(key_use_read(&use, true)); /* An export is final, so it must not miss a disable. */
-    if (!key_use_check_exists(&use.record, in->version, &call->why)) {
+    /* A record of another type does not say which versions this key has. */
+    if (!use.is_retyped && !key_use_check_exists(&use.record, in->version, &call->why)) {
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(key_use_resolve(&use, in->version));
@@ -100,7 +101,7 @@ static RC sign_recipient(const struct dispatch_worker *worker, struct arena *are
                          const Novakms__V1__GetImportRecipientRequest *in,
                          Novakms__V1__GetImportRecipientResponse *out) {
     AUTO(named_key_close) struct named_key identity = { 0 };
-    const struct kdf_app *app = NULL;
+    AUTO(kdf_app_close) struct kdf_app app = { 0 };
     const struct named_key *signer = NULL;
     struct signed_recipient *made = arena_take(arena, sizeof(*made));
     ENSURE(made != NULL, NOMEM);
@@ -108,8 +109,8 @@ static RC sign_recipient(const struct dispatch_worker *worker, struct arena *are
                                                      .kms_registry = worker->shared->kms_registry,
                                                      .app_id = in->app_id,
                                                      .generation = in->generation };
-    TRY(keys_apps_derive(worker->keys, in->app_id, in->generation, &app));
-    TRY(named_key_derive_importer(app, in->generation, &identity));
+    TRY(keys_apps_derive_uncached(worker->keys, in->app_id, in->generation, &app));
+    TRY(named_key_derive_importer(&app, in->generation, &identity));
     memcpy(made->statement.key.key, identity.public_key, AGE_KEY_BYTES);
     TRY(keys_named_signer(worker->named, in->generation, &signer));
     out->recipient = (ProtobufCBinaryData){ AGE_KEY_BYTES, made->statement.key.key };

@@ -116,7 +116,11 @@ class PublicKey:
 
     @property
     def statement(self) -> str:
-        """The signed statement as JSON. Anybody can check it with novakms.statement.verify."""
+        """The signed statement as JSON. Anybody can check it with novakms.statement.verify.
+
+        Empty for an imported key."""
+        if self.name.startswith(".import/"):
+            return ""
         return json.dumps({
             "chain_id": self.chain_id, "kms_registry": self.kms_registry, "generation": self.generation,
             "app_id": self.app_id, "name": self.name, "type": self.type, "version": self.version,

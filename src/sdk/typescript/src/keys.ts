@@ -99,7 +99,7 @@ export interface PublicKey {
   jwk: Jwk;
   /** Ethereum's address for secp256k1, Solana's for ed25519, the recipient for age, otherwise empty. */
   address: string;
-  /** The signed statement as JSON. Anybody can check it with "novakms/statement". */
+  /** The signed statement as JSON, for "novakms/statement". Empty for an imported key. */
   statement: string;
 }
 

@@ -28,5 +28,6 @@ export function withStatement(key: Omit<PublicKey, "statement">): PublicKey {
     `"signature": "${hex(key.signature)}"`,
   ];
   const address = key.type === "ed25519" ? base58(key.raw) : key.address;
-  return withJson({ ...key, address, statement: `{${members.join(", ")}}` });
+  const statement = key.name.startsWith(".import/") ? "" : `{${members.join(", ")}}`;
+  return withJson({ ...key, address, statement });
 }
