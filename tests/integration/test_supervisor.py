@@ -229,9 +229,10 @@ def test_a_host_that_fakes_a_restart_achieves_nothing(site: Site) -> None:
 
 def test_without_a_majority_it_pages_and_evicts_no_voter(site: Site) -> None:
     count, nodes = site.transaction_count(), site.people.nodes[:2]
-    for step in site.net.kill, site.net.start:
-        for node in nodes:
-            step(node)
+    for node in nodes:
+        site.net.kill(node)
+    for node in nodes:
+        site.net.start(node)
     with site.supervisor() as supervisor:
         supervisor.await_log(r"(?:unreachable.*){2}(?:verified.*){2}\npage no-majority")
         assert supervisor.metrics()['page{reason="no-majority"}'] == 1
@@ -243,8 +244,9 @@ def test_without_a_majority_it_pages_and_evicts_no_voter(site: Site) -> None:
 
 
 def test_after_a_total_loss_it_pages_and_waits(site: Site) -> None:
-    for step in site.net.kill, site.net.start:
-        for node in site.people.nodes:
-            step(node)
+    for node in site.people.nodes:
+        site.net.kill(node)
+    for node in site.people.nodes:
+        site.net.start(node)
     printed = site.run("supervisor", "--dry-run", code=1).stderr
     assert printed.count(" verified") == 3 and "page no-secret" in printed and "Register" not in printed

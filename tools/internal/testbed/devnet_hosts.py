@@ -155,7 +155,7 @@ class Hosts:
         free = [slot for slot in host["slots"] if slot not in self.running_on(host)]
         if not free:
             raise Failure("both slots of %s are in use" % host["name"])
-        slot = min(free, key=lambda name: host["slots"][name] != node["name"])
+        slot = next((name for name in free if host["slots"][name] == node["name"]), free[0])
         host["slots"][slot] = node["name"]
         link = self.net.dir / ("%s-%s" % (host["name"], slot))
         link.unlink(missing_ok=True)
