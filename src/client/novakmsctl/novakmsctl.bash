@@ -8,7 +8,7 @@ _novakmsctl_operands() {
     case $1 in
     '') echo 'app derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap mac verify-mac secret cluster usage status nodes doctor upgrade recover whoami identity certificate verify backup restore permit request rotate audit custodian anchor approve recovery exit' ;;
     'app') echo 'init pin show check create allow grants revoke delay transfer serve suspend registrar key' ;;
-    'app key') echo 'add rotate activate retire sync' ;;
+    'app key') echo 'add import rotate activate retire sync' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
@@ -37,6 +37,7 @@ _novakmsctl_operands() {
 _novakmsctl_values() {
     case "$1 $2" in
     *' --add') echo '' ;;
+    *' --address') echo '' ;;
     *' --administrator') echo 'allow refuse' ;;
     *' --anchor-dir') echo 'DIR' ;;
     *' --app') echo 'FILE' ;;
@@ -54,6 +55,7 @@ _novakmsctl_values() {
     *' --chain-id') echo '' ;;
     *' --chain-rpc') echo '' ;;
     *' --chain-sources') echo '' ;;
+    *' --client-port') echo '' ;;
     *' --cluster') echo 'FILE' ;;
     *' --confirm-generation') echo '' ;;
     *' --context') echo '' ;;
@@ -110,6 +112,7 @@ _novakmsctl_values() {
     *' --pcr') echo '' ;;
     *' --permission') echo 'FILE' ;;
     *' --prefix') echo '' ;;
+    *' --public-key') echo 'FILE' ;;
     *' --recipient') echo '' ;;
     'cluster init --registry') echo '' ;;
     *' --registry') echo 'FILE' ;;
