@@ -51,8 +51,8 @@ class Story:
                    env=PYTHON_ENV).stdout.strip()
 
     def sh(self, script: str) -> str:
-        return shell(script, self.home, NOVAKMS_RPC_URL=self.net.state["rpc_url"], PAYER=self.payer,
-                     NOVAKMS_ANCHOR_DIR=str(self.home), TREASURY=self.treasury).strip()
+        env = {name: value for name, value in self.user.env.items() if name.startswith("NOVAKMS_")}
+        return shell(script, self.home, PAYER=self.payer, TREASURY=self.treasury, **env).strip()
 
     def ctl(self, line: str, code: int | None = 0) -> Done:
         return self.user.run(*shlex.split(line), code=code)
