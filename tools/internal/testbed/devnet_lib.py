@@ -167,7 +167,7 @@ class Devnet:
         programs = {name: program(options.build, name) for name in self.PROGRAM_NAMES}
         if any(map(is_running, self.state.get("processes", ()))):
             raise Failure("a devnet runs in %s already; tools/devnet down stops it" % self.dir)
-        say("building the contracts")
+        say("building the contracts; the first run downloads Foundry with npm")
         run("make", "-C", str(CONTRACTS), "build")
         self.state = {"chain_id": CHAIN_ID, "kms_app_id": KMS_APP_ID, "programs": programs,
                       "admin": {"address": ADMIN, "private_key": ADMIN_KEY},
