@@ -154,6 +154,12 @@ def test_an_image_is_its_files_and_its_command(story: Story) -> None:
     assert "not the output" in devnet(story.net, "enclave", "run", program, code=1).stderr
 
 
+def test_the_two_application_files_are_not_confused(story: Story) -> None:
+    done = story.develop(f"""(cd {story.folder}; novakmsctl app key add later --type p256
+                              ! devnet enclave build); devnet enclave build""")
+    assert "is not for the devnet" in done.stderr and "lacks your keys later;" in done.stderr
+
+
 def build_variant(story: Story, old: str, new: str) -> Done:
     """Builds the tutorial's Dockerfile with one change."""
     assert old in DOCKERFILE

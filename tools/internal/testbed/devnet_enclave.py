@@ -14,9 +14,11 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import socketserver
 import subprocess
+import sys
 import tempfile
 import threading
 import urllib.parse
@@ -76,15 +78,26 @@ def copy_folder(folder: pathlib.Path, target: pathlib.Path, *left_out: str) -> N
         raise Failure(f"cannot copy {folder}: {error}") from None
 
 
+def key_names(file: pathlib.Path) -> set[str]:
+    text = file.read_text(errors="replace") if file.is_file() else ""
+    return set(re.findall(r"""(?m)^key=['"]?(\S+)""", text))
+
+
 def snapshot(net: Devnet, folder: pathlib.Path, target: pathlib.Path) -> None:
     """The developer's directory gets the files that it lacks from their own folder."""
-    copy_folder(folder, target, *LEFT_OUT)
     source = net.dir / HOMES / SOURCE
+    if source.exists() and str(folder.resolve()) == source.read_text():
+        raise Failure(f"this folder's application file is not for the devnet. Build in "
+                      f"{source.with_name('developer')}, which takes your other files from here")
+    copy_folder(folder, target, *LEFT_OUT)
     if source.exists() and folder.resolve() == source.with_name("developer").resolve():
         copy_folder(pathlib.Path(source.read_text()), target.with_name("source"), *LEFT_OUT)
         for path in list(target.with_name("source").iterdir()):
             if not os.path.lexists(target / path.name):
                 path.rename(target / path.name)
+            elif path.suffix == ".app" and (lacking := key_names(path) - key_names(target / path.name)):
+                print(f"warning: the devnet's {path.name} lacks your keys {', '.join(sorted(lacking))}; "
+                      "add or import them in this directory too", file=sys.stderr)
         shutil.rmtree(target.with_name("source"))
 
 
@@ -277,7 +290,8 @@ def add_commands(parser: argparse.ArgumentParser) -> None:
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
     text = ("in place of docker build and nitro-cli build-enclave: take a snapshot of the current "
             f"directory, without {', '.join(LEFT_OUT)}, and print its measurements. The snapshot "
-            "becomes the Dockerfile's WORKDIR, and ENV and ENTRYPOINT apply; RUN and COPY do not")
+            "becomes the Dockerfile's WORKDIR, and ENV and ENTRYPOINT apply; RUN and COPY do not. "
+            "After `env --developer FOLDER`, files that the directory lacks come from FOLDER")
     command = commands.add_parser("build", help=text, description=text)
     command.add_argument("words", nargs=argparse.REMAINDER, metavar=f"{AGENT} ...",
                          help="in place of a Dockerfile: the command of an image with the snapshot at /")
