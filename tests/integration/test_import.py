@@ -195,9 +195,23 @@ def test_declarations(app: Path) -> None:
 def test_another_deployment_gets_no_imported_key() -> None:
     say("app key add .export/users --type ed25519 --per-user")
     Path("bound").write_text(PLAIN_APP.read_text().replace("app_id=2", "app_id=3"))
-    for command, name in ("init", "local"), ("key sync", "bound"):
-        assert ".import/p256 is not copied" in say(f"app {command} --like novakms.app --app {name}")
-        assert ".export/users" in Path(name).read_text() and ".import" not in Path(name).read_text()
+    assert ".import/p256 is not copied" in say("app key sync --like novakms.app --app bound")
+    assert ".export/users" in Path("bound").read_text() and ".import" not in Path("bound").read_text()
+
+
+def test_a_development_file_has_stand_ins_until_it_is_bound(node: Node) -> None:
+    say("app init --like novakms.app --app local")
+    assert "stand-in" in say("app key add .import/new --type ed25519 --app local")
+    assert "wrapped" not in Path("local").read_text()
+    for name in "new", "p256":
+        say(f"sign .import/{name} --app local", at=node, stdin="message")
+    assert "only one version" in say("key rotate .import/new --app local", USAGE, at=node)
+    Path("cluster").write_text(f"chain_id=1\nkms_app_id=9\napp_registry=0x{40 * '1'}\n"
+                               f"kms_registry=0x{40 * '2'}\nrpc_url=http://127.0.0.1:{node.http[1]}\n")
+    for command, name in ("init --like local", "copy"), ("pin", "local"):
+        said = say(f"app {command} --app {name} --cluster cluster --app-id 3 --signer 0={ETHEREUM}")
+        assert said.count("app key import") == 4
+        assert re.findall(r"key='(\S+)", Path(name).read_text()) == ["cards", "tokens", "users"]
 
 
 def test_a_development_node_has_a_stand_in_that_can_be_disabled(node: Node) -> None:

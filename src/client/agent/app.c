@@ -153,7 +153,8 @@ void agent_app_note(void *ctx, const struct keeper_note *note) {
     case KEEPER_CHECKED:
         warn_if_disabled(app, note->key);
         warn_if_behind(app, note);
-        if (!has_started(app) && note->key->wrapped.len > 0 && !file_of(app)->is_bound) {
+        if (!has_started(app) && named_key_is_imported(span_str(note->key->name)) &&
+            !file_of(app)->is_bound) {
             LOG(WARN, "agent.key",
                 "%s: a development node uses a stand-in, which has another address",
                 note->key->name);

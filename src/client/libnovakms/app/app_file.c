@@ -268,7 +268,7 @@ static RC check_keys(struct app_file *file, struct status *why) {
                         key[-1].line);
         }
         if (named_key_is_imported(span_str(key->name)) && key->current_version != 0 &&
-            (key->wrapped.len == 0 || !file->is_bound)) {
+            (key->wrapped.len > 0) != file->is_bound) {
             return FAIL(why, MALFORMED,
                         "line %zu: only novakmsctl app key import adds a key under .import/, to a "
                         "file that names its cluster",

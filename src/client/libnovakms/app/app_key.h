@@ -44,7 +44,7 @@ struct app_key {
     uint32_t retired_version; /* It and all older versions are retired. 0: none is. */
     size_t run_count;
     struct app_run runs[APP_RUN_COUNT_MAX];
-    /* Of an imported key. wrapped.len is 0 for any other, and in a listing. */
+    /* Of an imported key. wrapped.len is 0 for any other, for a stand-in, and in a listing. */
     uint8_t public_key[NAMED_KEY_PUBLIC_BYTES_MAX];
     struct wrapped_key wrapped;
     size_t line; /* In its file. */

@@ -288,6 +288,10 @@ static RC bind_create(const struct guard *guard, struct guard_call *call, struct
 
 static RC bind_rotate(const struct guard *guard, struct guard_call *call, struct status *why) {
     (void)guard;
+    if (named_key_is_imported(span_str(call->key->name))) {
+        return FAIL(why, INVALID,
+                    "an imported key has only one version; move its funds to a new key");
+    }
     return FAIL(why, INVALID,
                 "the application file decides the key's versions: run novakmsctl app key rotate %s",
                 call->key->name);

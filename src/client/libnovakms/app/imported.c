@@ -4,7 +4,7 @@
 
 static const ProtobufCFieldDescriptor *
 find_field(const struct app_key *key, const ProtobufCMessage *message, const char *name) {
-    return key == NULL || key->wrapped.len == 0
+    return key == NULL || !named_key_is_imported(span_str(key->name))
                ? NULL
                : protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
 }

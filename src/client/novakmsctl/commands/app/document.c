@@ -191,11 +191,13 @@ void ctl_document_close(struct ctl_document *doc) {
 
 /* ---- What has changed ---- */
 
+#define NO_ENTRY SIZE_MAX
+
 /* Entries are numbered: the settings, and then the keys. */
 struct change {
     size_t line;
     bool is_replacement; /* Otherwise the entry is inserted before the line. */
-    size_t entry;
+    size_t entry;        /* NO_ENTRY removes the line. */
 };
 
 static const char *number_text(uint64_t number, char text[static WALLET_TEXT_BYTES]) {
@@ -315,6 +317,11 @@ static size_t find_changes(const struct ctl_document *doc, const struct app_file
             out[count++] = (struct change){ was->line, true, APP_SETTING_COUNT + i };
         }
     }
+    for (size_t i = 0; i < old->key_count; i++) {
+        if (app_file_find(file, span_str(old->keys[i].name)) == NULL) {
+            out[count++] = (struct change){ old->keys[i].line, true, NO_ENTRY };
+        }
+    }
     qsort(out, count, sizeof(*out), compare_changes);
     return count;
 }
@@ -371,6 +378,11 @@ static RC render(const struct ctl_document *doc, const struct change *changes, s
             (void)take_line(&rest);
         }
         TRY(write_span(w, (struct span){ before.ptr, before.len - rest.len }));
+        if (changes[i].entry == NO_ENTRY) {
+            (void)take_line(&rest);
+            at++;
+            continue;
+        }
         const char *entry = entry_text(&doc->file, changes[i].entry, buffer);
         if (changes[i].is_replacement) {
             const struct raw_line line = take_line(&rest);
@@ -435,7 +447,7 @@ static void free_bytes(struct writer *w) {
 
 /* Writes the file's new bytes, and verifies that they parse. */
 static RC compose(struct ctl_document *doc, struct writer *w, struct status *why) {
-    static struct change changes[APP_SETTING_COUNT + APP_KEY_COUNT_MAX];
+    static struct change changes[APP_SETTING_COUNT + 2 * APP_KEY_COUNT_MAX];
     AUTO(app_file_close) struct app_file old = { 0 };
     AUTO(app_file_close) struct app_file parsed = { 0 };
     AUTO(app_file_close) struct app_file plain = { 0 };

@@ -242,7 +242,8 @@ enum ctl_exit ctl_app_key_import(const struct ctl_options *o) {
     CTL_TRY(ctl_document_edit(o, &doc));
     if (!doc.file.is_bound) {
         ctl_complain("%s is for development only, so there is no cluster to encrypt the key to. "
-                     "Bind it with `novakmsctl app pin` first.",
+                     "Bind it with `novakmsctl app pin` first, or declare a stand-in with "
+                     "`novakmsctl app key add`.",
                      doc.path);
         return CTL_USAGE;
     }

@@ -113,6 +113,11 @@ static enum ctl_exit add(struct edit *e) {
                      e->o->operands[0]);
         return CTL_USAGE;
     }
+    if (file->is_bound && named_key_is_imported(span_str(e->o->operands[0]))) {
+        ctl_complain("in a file with a cluster, a name that starts with .import/ is for "
+                     "`novakmsctl app key import`.");
+        return CTL_USAGE;
+    }
     if (e->key == NULL) {
         text_copy(e->o->operands[0], key.name, sizeof(key.name));
         ASSERT(app_key_add_version(&key, file->signer_generation).err == E_OK);
@@ -143,6 +148,10 @@ static void tell_added(const struct edit *e) {
            named_key_type_name((enum named_key_type)e->o->keys.key_type),
            e->o->app.is_per_user ? ", one for each user" : "",
            e->o->keys.is_public ? ", public" : "");
+    if (named_key_is_imported(span_str(e->o->operands[0]))) {
+        printf(
+            "It is a stand-in for development. Import the real key after `novakmsctl app pin`.\n");
+    }
     if (named_key_is_exportable(span_str(e->o->operands[0]))) {
         printf("It is exportable: whoever once controls the application can copy it, for all\n"
                "present and future users and versions of this generation.\n");

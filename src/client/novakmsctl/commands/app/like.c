@@ -27,8 +27,8 @@ static bool is_same_kind(const struct app_key *key, const struct app_key *model)
 
 const char *ctl_like_difference(const struct app_file *file, const struct app_key *model) {
     const struct app_key *key = app_file_find(file, span_str(model->name));
-    if (key == NULL && named_key_is_imported(span_str(model->name))) {
-        return file->is_bound && model->current_version != 0 ? "is missing; " IMPORT_ADVICE : NULL;
+    if (key == NULL && file->is_bound && named_key_is_imported(span_str(model->name))) {
+        return model->current_version != 0 ? "is missing; " IMPORT_ADVICE : NULL;
     }
     if (key != NULL && !is_same_kind(key, model)) {
         return "differs in its type, or in being per-user or public, and a key never changes";
@@ -42,7 +42,7 @@ const char *ctl_like_difference(const struct app_file *file, const struct app_ke
 static enum ctl_exit copy_key(struct ctl_document *doc, const struct app_key *model) {
     struct app_file *file = &doc->file;
     const struct app_key *found = app_file_find(file, span_str(model->name));
-    if (found == NULL && named_key_is_imported(span_str(model->name))) {
+    if (found == NULL && file->is_bound && named_key_is_imported(span_str(model->name))) {
         if (model->current_version != 0) {
             ctl_warn("warning: %s is not copied; " IMPORT_ADVICE ".", model->name);
         }
@@ -52,6 +52,7 @@ static enum ctl_exit copy_key(struct ctl_document *doc, const struct app_key *mo
         struct app_key added = *model;
         added.has_generations = file->is_bound;
         added.run_count = 1;
+        added.wrapped.len = 0; /* An import becomes a stand-in. */
         added.runs[0].generation = file->signer_generation;
         added.note = (struct app_note){ 0 };
         ctl_document_date(file, &added);

@@ -178,6 +178,21 @@ static void tell_next(const struct ctl_options *o, const struct ctl_document *do
     ctl_hosts_tell_build(o, doc);
 }
 
+/* A bound file has only real imports, so that no deployment can sign with a stand-in. */
+static void drop_stand_ins(struct app_file *file) {
+    size_t count = 0;
+    for (size_t i = 0; i < file->key_count; i++) {
+        const struct app_key *key = &file->keys[i];
+        if (named_key_is_imported(span_str(key->name)) && key->wrapped.len == 0) {
+            ctl_warn("warning: the bound file lacks %s until you run `novakmsctl app key import`.",
+                     key->name);
+        } else {
+            memmove(&file->keys[count++], key, sizeof(*key));
+        }
+    }
+    file->key_count = count;
+}
+
 /* Gives the file the options' cluster, and the newest signer. */
 static enum ctl_exit bind_file(const struct ctl_options *o, struct ctl_document *doc,
                                struct finding *found) {
@@ -208,6 +223,7 @@ static enum ctl_exit bind_file(const struct ctl_options *o, struct ctl_document 
             ctl_document_date(file, &file->keys[i]);
         }
     }
+    drop_stand_ins(file);
     return check_application(o, doc, false, found);
 }
 

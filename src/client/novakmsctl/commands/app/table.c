@@ -187,9 +187,6 @@ static const char *check_import(const struct ctl_options *o) {
 }
 
 static const char *check_add(const struct ctl_options *o) {
-    if (named_key_is_imported(span_str(o->operands[0]))) {
-        return "a name that starts with .import/ is for `novakmsctl app key import`.";
-    }
     if (o->keys.key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
         return "app key add needs --type " NAMED_KEY_TYPE_NAMES ".";
     }
