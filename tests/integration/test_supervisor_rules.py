@@ -43,6 +43,8 @@ REGISTER, STOP = Register(url("c"), "C", 1), Stop(url("c"), "c", ord("c"))
 VOTED_OUT = *voting("ab"), dead("c")
 CASES = {
     "healthy": (View(voting("abc")), "idle", "", None),
+    "shrunk": (View(voting("a"), (), frozenset({"too-few-nodes"})), "repairing", "too-few-nodes", None),
+    "one short": (View(VOTED_OUT, NEW, frozenset({"too-few-nodes"})), "repairing", "", REGISTER),
     "no successor": (View(VOTED_OUT), "repairing", "", None),
     "still a voter": (View((*voting("ab", "abc"), dead("c")), NEW), "repairing", "", None),
     "still heard": (View((*voting("ab"), dead("c", is_heard=True)), NEW), "repairing", "", None),

@@ -31,6 +31,8 @@ def add_cluster_options(parser: argparse.ArgumentParser) -> None:
                         help="the cluster file (default: $NOVAKMS_CLUSTER)")
     parser.add_argument("--measurement", type=measurement, required=True, metavar="0x...",
                         help="of the running image, from your own build")
+    parser.add_argument("--nodes", type=positive, default=3, metavar="N",
+                        help="how many nodes the cluster should have (default: %(default)s)")
     parser.add_argument("--interval", type=positive, default=10, metavar="SECONDS",
                         help="the pause between two checks (default: %(default)s)")
 
@@ -50,12 +52,14 @@ def execute(command: list[str],
 def examine(options: argparse.Namespace, *words: str) -> Json:
     """Returns the report of `doctor` or `recover`."""
     done = execute(["novakmsctl", *words, "--json", "--cluster", options.cluster,
-                    "--measurement", options.measurement])
+                    "--measurement", options.measurement, "--nodes", str(options.nodes)])
     try:
         report: Json = json.loads(done.stdout)
     except ValueError:
         report = {}
     if "instances" not in report:
+        if "--client-port" not in execute(["novakmsctl", "doctor", "--help"]).stdout:
+            raise Failure("the novakmsctl on the PATH is too old; this needs 0.6.0 or later")
         raise Failure(done.stderr.strip() or f"novakmsctl has exited with status {done.returncode}")
     if "registrar" not in report:
         raise Failure("this needs a cluster on AppRegistry, and novakmsctl 0.6.0 or later")

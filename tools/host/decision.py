@@ -16,8 +16,9 @@ LISTED_PER_URL_MAX = 8
 REGISTRY_PROBLEMS = frozenset({"chain-halted", "app-inactive", "too-many-instances",
                                "registry-not-genuine", "contract-mismatch"})
 PAGES = {
-    "no-secret": "no node of the configured code serves with the master secret",
+    "no-secret": "no node of the configured code serves data",
     "no-majority": "no majority of the voters responds",
+    "too-few-nodes": "too few nodes are registered, and the supervisor only replaces active instances",
     "other-code": "an enclave is refused, or does not prove the configured measurement",
     "restarts": "an enclave restarts repeatedly",
     "registry": "the chain has halted, or the contracts are not as expected",
@@ -117,6 +118,8 @@ def decide(view: View, restarts: list[Restart], restart_limit: int) -> Decision:
     has_other_code = not all(node.is_verified for node in responding)
     if not any(node.serves for node in view.instances):
         return Decision("repairing", frozenset({"other-code" if has_other_code else "no-secret"}))
+    if is_whole(view) and "too-few-nodes" in view.problems:
+        return Decision("repairing", frozenset({"too-few-nodes"}))
 
     majority = majority_of(view)
     pages = set() if majority else {"no-majority"}

@@ -262,13 +262,13 @@ def plain(net: Devnet, command: str) -> devnet_plain.PlainDevnet:
 def command_crash(net: Devnet, options: Options) -> None:
     node = net.node(options.node)
     plain(net, options.command).way.crash(node)
-    net.await_started([node], 0)
+    say("%s runs again at %s, as a new enclave" % (node["name"], node["url"]))
 
 
 def command_reboot(net: Devnet, options: Options) -> None:
     hosts = plain(net, options.command).way
     for node in hosts.reboot(hosts.host(options.host)):
-        net.await_started([node], 0)
+        say("%s runs again at %s, as a new enclave" % (node["name"], node["url"]))
 
 
 def people(net: Devnet, command: str) -> People:

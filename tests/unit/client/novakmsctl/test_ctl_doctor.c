@@ -14,10 +14,8 @@ static const Novakms__V1__GetRotationResponse *const no_views[CTL_INSTANCE_COUNT
 static void set_sources(struct ctl_instance *node, const char *states) {
     for (const char *c = states; *c != '\0'; c++) {
         struct ctl_source *source = &node->sources[node->source_count++];
-        text_copy(*c == 'o'   ? "ok"
-                  : *c == 'u' ? "unknown"
-                              : "failing",
-                  source->state, sizeof(source->state));
+        const char *fault = *c == 'u' ? "unknown" : "failing";
+        text_copy(*c == 'o' ? "ok" : fault, source->state, sizeof(source->state));
     }
 }
 
@@ -214,6 +212,7 @@ static struct row {
     { RECOVER, "E", "1g 1C 1C 1C", recovered, "awaiting-shares" },
     /* A lost majority, without the app's owner. */
     { RECOVER, "E", "1Wm 1g 1g", ready, "majority-lost backup --give-up stop:2 stop:3" },
+    { RECOVER, "E", "1Wm", ready, "majority-lost backup" },
     { RECOVER, "E", "1Wmu 1g 1g", ready, "save backup" },
     { RECOVER, "E", "1Wmus 1g 1g", ready, "restart custodian backup --gone" },
     { RECOVER, "E", "1Wmus 1g 1g", NULL, "refused" },

@@ -172,6 +172,7 @@ static void offer_restart(struct ctl_item *item, const struct ctl_survey *s,
     ctl_item_advise(item, "Only if the app's owner does not act, --give-up checks a riskier way, "
                           "through a backup and the custodians.");
     ctl_item_again(item, s, "give-up", survivors);
+    item->lines[item->line_count - 1].condition = "Only if nobody can send the transaction";
     item->needs_decision = false; /* The run must stay to see the transactions. */
 }
 
@@ -502,7 +503,7 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
         ctl_item_advise(item, "New enclaves are registered after this step, or now by `doctor` "
                               "with --add if no active instance has their URL.");
     }
-    if (is_cut_off(s)) {
+    if (is_cut_off(s) && ctl_select(s, IS_GONE, 0).count > 0) {
         offer_restart(item, s, &lacking);
     }
     return true;

@@ -22,7 +22,8 @@ struct ctl_line {
         CTL_LINE_AGAIN, /* Only has options, for another run of this procedure; for doctor, of recover. */
     } kind;
     enum ctl_actor actor;
-    bool needs_decision; /* A person must check something first. */
+    bool needs_decision;   /* A person must check something first. */
+    const char *condition; /* Static. For CTL_LINE_AGAIN, it replaces "Once you are sure". */
     char words[CTL_LINE_BYTES];
 };
 

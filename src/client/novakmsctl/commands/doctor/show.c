@@ -143,7 +143,8 @@ static void print_item(const struct ctl_options *o, const struct ctl_survey *s,
     }
     for (size_t i = 0; i < item->line_count; i++) {
         if (item->lines[i].kind == CTL_LINE_AGAIN) {
-            printf("  Once you are sure, you run:\n");
+            const char *condition = item->lines[i].condition;
+            printf("  %s, you run:\n", condition != NULL ? condition : "Once you are sure");
         } else if (i == 0 || item->lines[i].actor != item->lines[i - 1].actor) {
             printf("  %s:\n", actors[item->lines[i].actor]);
         }
