@@ -23,7 +23,7 @@ static enum ctl_exit read_expected(const struct ctl_options *o, struct ctl_expec
     AUTO(secret_close) struct secret buffer = { 0 };
     struct span file = SPAN_EMPTY;
     struct status why = { 0 };
-    char path[PATH_MAX];
+    static char path[PATH_MAX]; /* Keeps the frame small. */
     const char *address = o->app.address;
     if (address == NULL) {
         CTL_TRY(ctl_read_secret(ctl_path(o->app.public_key, path), &buffer, &file));
@@ -44,7 +44,7 @@ static enum ctl_exit read_key(const struct ctl_options *o, struct ctl_private_ke
     struct span file = SPAN_EMPTY;
     struct span password = SPAN_EMPTY;
     struct status why = { 0 };
-    char path[PATH_MAX];
+    static char path[PATH_MAX]; /* Keeps the frame small. */
     CTL_TRY(read_expected(o, &search.expected));
     if (o->exit.password_file != NULL) {
         CTL_TRY(
