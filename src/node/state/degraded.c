@@ -37,7 +37,8 @@ static void check_majority(const struct state_snapshot *now, const struct wallet
     }
     SAY(out->action,
         "Restart no node. Run novakmsctl recovery status: if the others serve, only this node is "
-        "cut off. New nodes alone do not help; see " RUNBOOKS "quorum-lost.md. If the platform "
+        "cut off. New nodes at other URLs do not help; see " RUNBOOKS
+        "quorum-lost.md. If the platform "
         "confirms that these instances have exited, stop them on chain, which is "
         "final: " STATE_STOP_FORMAT,
         health->lifeless, wallet_format(registry, address));

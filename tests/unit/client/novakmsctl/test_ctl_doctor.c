@@ -24,8 +24,7 @@ static struct ctl_candidate *add_candidate(uint8_t code, struct ctl_instance *di
     struct ctl_candidate *c = &survey.candidates[survey.candidate_count++];
     survey.registry.is_app_registry = true;
     *c = (struct ctl_candidate){ .state = CTL_CANDIDATE_VERIFIED, .is_named = displaced == NULL };
-    c->wallet.bytes[0] = (uint8_t)survey.candidate_count;
-    c->url[0] = (char)survey.candidate_count;
+    c->url[0] = (char)(c->wallet.bytes[0] = (uint8_t)survey.candidate_count);
     c->measurement.bytes[0] = code;
     if (displaced != NULL) {
         displaced->url[0] = c->url[0];
@@ -481,15 +480,13 @@ static void run_row(const struct row *row, bool is_plain, char found[static CTL_
                          row->command == DOCTOR || row->command == RECOVER ? 0 : version_id);
     if (row->command == DOCTOR) {
         ctl_check_all(&survey, &report);
-        describe_findings(found);
     } else if (row->command == RECOVER) {
         ctl_plan_recovery(&survey, &report);
-        describe_step(found);
     } else {
         survey.is_vulnerable = row->command == FIX_2;
         ctl_plan_upgrade(&survey, &report, version_id);
-        describe_step(found);
     }
+    (row->command == DOCTOR ? describe_findings : describe_step)(found);
 }
 
 static void assert_no_platform(void) {
@@ -646,6 +643,10 @@ static void test_an_added_enclave_evicts_nobody_without_a_majority(void **state)
         ctl_plan_recovery(&survey, &report);
         assert_int_equal(advises(TOPIC_MAJORITY_LOST, "now by `doctor`"), is_named);
     }
+    survey.at[0].traits ^= IS_WORKING | IS_STRANDED;
+    survey.candidates[0].state = CTL_CANDIDATE_VERIFIED;
+    ctl_judge_candidates(&survey, 0);
+    assert_int_equal(survey.candidates[0].state, CTL_CANDIDATE_REFUSED);
 }
 
 static void test_sources_that_work_for_another_node_are_not_replaced(void **state) {

@@ -61,8 +61,7 @@ static const char *eviction_refusal(const struct ctl_survey *s, const struct ctl
     /* One that is still heard may not have been voted out yet. */
     const unsigned heard_count = ctl_set_without(displaced, ctl_select(s, 0, IS_HEARD)).count;
     if (!c->is_named || ctl_set_without(ctl_displaced(s, c), exited).count == 0 ||
-        ctl_select(s, IS_WORKING, 0).count == 0 ||
-        ctl_select(s, IS_WORKING, LACKS_MAJORITY).count > heard_count) {
+        !ctl_has_survivor(s) || ctl_select(s, IS_WORKING, LACKS_MAJORITY).count > heard_count) {
         return NULL;
     }
     return "registering it would evict the instance at its URL without a majority, which can lose "

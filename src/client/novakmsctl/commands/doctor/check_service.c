@@ -393,6 +393,10 @@ static bool may_have_data(const struct ctl_survey *s) {
     return false;
 }
 
+bool ctl_has_survivor(const struct ctl_survey *s) {
+    return may_have_data(s) || ctl_select(s, IS_STRANDED, 0).count > 0;
+}
+
 /* The chain does not show whether a hash was ever set, so the advice covers a reset too. */
 static bool check_not_started(const struct ctl_survey *s, struct ctl_report *r) {
     const struct ctl_set all = ctl_select(s, 0, 0);
@@ -492,7 +496,8 @@ static bool check_majority(const struct ctl_survey *s, struct ctl_report *r) {
     struct ctl_item *item = ctl_report_add(r, TOPIC_MAJORITY_LOST, &lacking,
                                            "These nodes reach no majority of the voters.");
     ctl_item_advise(
-        item, "Restart no node, and save their data. New nodes alone bring no majority back.");
+        item,
+        "Restart no node, and save their data. New nodes at other URLs bring no majority back.");
     ctl_item_save(item, s, &lacking);
     if (!stop_gone(item, s) && !ask_about_silent(item, s)) {
         ctl_item_advise(item,
@@ -650,8 +655,7 @@ void ctl_check_members(const struct ctl_survey *s, struct ctl_report *r) {
 
 void ctl_plan_recovery(const struct ctl_survey *s, struct ctl_report *r) {
     /* New nodes end only a total loss. In any other outage, the data of the running nodes comes first. */
-    const bool is_total_loss =
-        !s->is_hash_unset && !may_have_data(s) && ctl_select(s, IS_STRANDED, 0).count == 0;
+    const bool is_total_loss = !s->is_hash_unset && !ctl_has_survivor(s);
     if (ctl_check_old_head(s, r) || ctl_check_app(s, r) || ctl_check_declarations(s, r) ||
         (is_total_loss && ctl_check_additions(s, r)) || ctl_check_outage(s, r) ||
         ctl_check_additions(s, r)) {

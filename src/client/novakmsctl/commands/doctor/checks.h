@@ -33,6 +33,8 @@ bool ctl_check_additions(const struct ctl_survey *s, struct ctl_report *r);
 
 /* Reports a cluster file whose app is not the KMS, which makes all other checks misleading. */
 bool ctl_check_app(const struct ctl_survey *s, struct ctl_report *r);
+/* Returns true if a running node may have the data, whether or not it serves. Adds no finding. */
+bool ctl_has_survivor(const struct ctl_survey *s);
 /* Acts on --give-up, and refuses a --gone that is evidently wrong. */
 bool ctl_check_declarations(const struct ctl_survey *s, struct ctl_report *r);
 /* Reports that this command's RPC servers have no fresh block. That precludes every step but a backup. */
