@@ -45,7 +45,7 @@ static void read_callers(size_t count, struct registry_listing *listing) {
     for (size_t i = 0; i < count; i++) {
         question_list[i] = &questions[i];
     }
-    const struct registry_reading reading = { question_list, count, listing };
+    const struct registry_reading reading = { question_list, count, listing, NULL, 0 };
     fake_lock(fake);
     fake->call_count = 0;
     fake->inner_count = 0;
@@ -166,7 +166,7 @@ static void test_a_server_that_takes_less(void **state) {
     assert_true(questions[59].facts.found);
     assert_int_equal(fake->call_count, 2 + 5 + 1); /* 50 and 10; then 12 each; app and version. */
     fake_tell(fake, "eth_call", NULL, "{\"code\":1,\"message\":\"error sending request\"}");
-    const struct registry_reading reading = { question_list, 60, NULL };
+    const struct registry_reading reading = { question_list, 60, NULL, NULL, 0 };
     assert_err(SYNC(registry->ops->read(registry, &reading, &why)), UNAVAILABLE);
     assert_says("eth_call failed with error 1 (error sending request)");
 }

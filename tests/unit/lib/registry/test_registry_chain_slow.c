@@ -42,7 +42,7 @@ static RC read_callers(void) {
         questions[i] = (struct registry_question){ .wallet = fake_wallet(1000 + i) };
         list[i] = &questions[i];
     }
-    const struct registry_reading reading = { list, CALLER_COUNT, NULL };
+    const struct registry_reading reading = { list, CALLER_COUNT, NULL, NULL, 0 };
     fake->call_count = 0;
     return SYNC(registry->ops->read(registry, &reading, &why));
 }

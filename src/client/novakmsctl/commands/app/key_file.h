@@ -34,8 +34,8 @@ struct ctl_key_search {
     struct ctl_expected_key expected;
     const void *ctx;
     /* Gets a password, and calls ctl_keystore_open. Called at most once. */
-    RC (*unlock_cb)
-    (const void *ctx, const struct ctl_keystore *store, uint8_t *key, struct status *why);
+    struct rc (*unlock_cb)(const void *ctx, const struct ctl_keystore *store, uint8_t *key,
+                           struct status *why);
 };
 
 /* Sets *out to the expected key. The caller closes it, also on error. NOT_FOUND: the file has only other keys.
