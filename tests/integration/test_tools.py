@@ -39,7 +39,7 @@ def test_each_file_has_one_valid_row() -> None:
     files = {path.stem: path for path in (ROOT / "tests/integration").glob("test_*.py")}
     assert [name for name, *_ in tier_rows() if name.startswith("test_")] == sorted(files)
     for name, tiers, *figures in tier_rows():
-        assert re.fullmatch("(quick|medium|cluster|long)(,thread)?(,optimized)?", tiers), name
+        assert re.fullmatch("(quick|medium|cluster|long|operations)(,thread)?(,optimized)?", tiers), name
         if name in files:
             assert re.fullmatch(r"[1-9]\d* \d+( [1-9]\d*)?", " ".join(figures)), name
             is_marked = re.search(r"mark\.optimized", files[name].read_text())
@@ -49,7 +49,7 @@ def test_each_file_has_one_valid_row() -> None:
 
 
 @pytest.mark.parametrize("tier, cpu_s_max", [("quick", 300), ("medium", 250), ("cluster", 900),
-                                             ("long", 1200)])
+                                             ("long", 1200), ("operations", 600)])
 def test_a_tier_fits_its_time(tier: str, cpu_s_max: int) -> None:
     """If this fails, make tests cheaper, or move files to a later tier."""
     assert sum(int(row[3]) for row in tier_rows() if row[3:] and row[1].startswith(tier)) <= cpu_s_max
