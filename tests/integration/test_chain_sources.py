@@ -179,6 +179,15 @@ def test_a_refusing_source_is_left_alone(chain: Chain, sources: Sources, node: L
     assert source.counts()["tls_requests"] - before <= 1 + (time.monotonic() - began) / 4
 
 
+def test_good_heads_do_not_end_the_backoff(sources: Sources, node: LiveNode) -> None:
+    """The source limits only eth_call. Its pause doubles five times, up to three seconds."""
+    source, began = sources[2], time.monotonic()
+    source.set(calls_per_window=1, window_s=3600)
+    before = metric(node, "failures_total", source)
+    node.eventually("seven refusals", lambda: metric(node, "failures_total", source) >= before + 7)
+    assert time.monotonic() - began > 6
+
+
 def test_sources_of_another_ca_are_refused(chain: Chain, tmp_path: pathlib.Path) -> None:
     """Even if the variables that TLS libraries read name their CA."""
     with Sources(chain) as sources, contextlib.closing(LiveNode(chain, env={

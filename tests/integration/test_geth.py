@@ -5,12 +5,15 @@ import pathlib
 import re
 import subprocess
 from collections.abc import Iterator
+from typing import Any, cast
 
 import pytest
 
 from chain import ETHER, Chain, LiveNode, await_refusal, derive
 from devnet_sources import make_ca, prepare
-from harness import ROOT, eventually, plain_environment
+from harness import ROOT, Conn, eventually, plain_environment
+
+CHAIN_ID = 1337
 
 
 class Geth(Chain):
@@ -18,11 +21,16 @@ class Geth(Chain):
 
     def __init__(self, url: str) -> None:
         self.url, self.nonce, self.generations = url, 0, None
-        self.helios = self  # LiveNode takes a URL from it, which a node with sources ignores.
+        self.helios = cast(Any, self)  # LiveNode passes on its URL, which the node ignores.
         self.owner = self.rpc("eth_accounts")[0]
         eventually("receipts are indexed", lambda: self.block()[0] > 1 and not self.rpc("eth_syncing"))
         self.deploy()
         self.deploy_generations()
+
+
+class GethNode(LiveNode):
+    def connect(self, wallet: Any = None) -> Conn:
+        return Conn(("127.0.0.1", self.rpc_port()), pem=wallet.pem(chain_id=CHAIN_ID))
 
 
 @contextlib.contextmanager
@@ -47,7 +55,7 @@ def geth(tmp_path: pathlib.Path) -> Iterator[Geth]:
 
 
 def test_deployment_service_and_revocation(geth: Geth, tmp_path: pathlib.Path) -> None:
-    ca, urls, chain_id = make_ca(tmp_path), [], str(int(geth.rpc("eth_chainId"), 16))
+    ca, urls, chain_id = make_ca(tmp_path), [], str(CHAIN_ID)
     with contextlib.ExitStack() as stack:
         for number in 1, 2, 3:
             prepare(ca, number, geth.url)
@@ -57,7 +65,7 @@ def test_deployment_service_and_revocation(geth: Geth, tmp_path: pathlib.Path) -
                 f"OPENSSL-LISTEN:0,bind=127.0.0.{number + 1},fork,verify=0,"
                 f"cert={name}.pem,key={name}.key",
                 geth.url.replace("http://", "TCP:"))))
-        node = stack.enter_context(contextlib.closing(LiveNode(geth, env={
+        node = stack.enter_context(contextlib.closing(GethNode(geth, env={
             "CHAIN_SOURCES": ",".join(urls), "CHAIN_SOURCES_CA_FILE": str(ca), "CHAIN_ID": chain_id})))
         geth.wait(geth.send(node.odyn.wallet, value=ETHER))
         node.register()

@@ -140,3 +140,8 @@ def test_missing_state_stays_within_the_budget(node: LiveNode, sources: Sources)
     for source in sources[:2]:
         source.set(state_lag_blocks=1000)
     assert rate("without state", sources[1], 90) < BUDGET + SLACK
+    node.await_reason("")
+    sources.heal()
+    began = time.monotonic()
+    node.await_ready()
+    assert time.monotonic() - began < 30

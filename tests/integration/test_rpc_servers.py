@@ -70,7 +70,7 @@ def test_commands_wait_out_a_rate_limit(user: FileUser, provider: Provider) -> N
     def briefly_limited(call: Json, response: Json) -> int:
         if call["method"] == "eth_call":
             times.append(time.monotonic())
-        return limited(call, response) if times and times[-1] - times[0] < 0.9 else 200
+        return limited(call, response) if times and times[-1] - times[0] < 2.5 else 200
 
     provider.rule = briefly_limited
     for command, code in ("nodes", 0), ("doctor", 1):

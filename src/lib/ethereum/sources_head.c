@@ -110,6 +110,11 @@ static RC read_head(struct sources *sources, struct sources_head *out, struct st
 
 RC sources_read_head(struct sources *sources, enum budget_account account, struct sources_head *out,
                      struct status *why) {
+    if (account == BUDGET_NODE && clock_mono_ms() < atomic_load(&sources->suspended_until_ms)) {
+        return FAIL(why, UNAVAILABLE,
+                    "chain sources: no majority of the sources returns the same result; see "
+                    "chain_sources in /status");
+    }
     (void)pthread_mutex_lock(&sources->head_mutex);
     if (sources->head_failure_count < FAILURE_COUNT_MAX ||
         clock_mono_ms() >= sources->head_failed_until_ms) {

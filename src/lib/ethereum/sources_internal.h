@@ -58,6 +58,9 @@ struct sources {
     struct source at[SOURCES_COUNT_MAX];
     struct sources_poll polls[SOURCES_POLL_COUNT_MAX];
     struct budget budget;
+    /* After failures have ended BUDGET_NODE's credit, its reads fail without a call until then, or until a
+     * refresh succeeds. They keep their usual retries, so the node resumes at once. */
+    _Atomic uint64_t suspended_until_ms;
 
     /* Held for a whole read of the head, so that heads are judged in order. It precedes `mutex`. */
     pthread_mutex_t head_mutex;

@@ -175,10 +175,24 @@ static json_t *locked_take_item(struct sources_poll *poll, size_t idx) {
     return item;
 }
 
+static void locked_note_result(struct sources *sources, enum budget_account account,
+                               bool has_result) {
+    const uint64_t now_ms = clock_mono_ms();
+    const uint64_t tick_ms = sources->cfg.timers.tick_ms;
+    budget_note_result(&sources->budget, account, has_result);
+    if (has_result && (account == BUDGET_REFRESH || account == BUDGET_NODE)) {
+        budget_note_result(&sources->budget, BUDGET_NODE, true);
+        atomic_store(&sources->suspended_until_ms, 0);
+    } else if (account == BUDGET_NODE &&
+               budget_wait_ms(&sources->budget, account, now_ms) == tick_ms) {
+        atomic_store(&sources->suspended_until_ms, now_ms + tick_ms / 2);
+    }
+}
+
 static RC locked_answer(struct sources *sources, struct sources_poll *poll,
                         struct jsonrpc_batch *batch, struct status *why) {
     TRY(locked_await(sources, poll, SOURCES_WAIT_MAJORITY, why));
-    budget_note_result(&sources->budget, poll->account, winner_of(poll, 0) != NULL);
+    locked_note_result(sources, poll->account, winner_of(poll, 0) != NULL);
     ASSERT(batch->answer == NULL);
     batch->answer = json_array();
     for (size_t i = 0; i < batch->count; i++) {
@@ -191,7 +205,8 @@ static RC locked_answer(struct sources *sources, struct sources_poll *poll,
 }
 
 uint32_t sources_wait_ms(struct sources *sources, enum budget_account account) {
-    if (sources == NULL) {
+    if (sources == NULL ||
+        (account == BUDGET_NODE && atomic_load(&sources->suspended_until_ms) != 0)) {
         return 0;
     }
     (void)pthread_mutex_lock(&sources->mutex);

@@ -43,14 +43,17 @@ void registry_service_finish_apps(struct registry_service *service) {
     service->taken_app_count = 0;
 }
 
-/* Lookups come last if they can also join a read. */
+/* Lookups and signatures take turns. With chain sources, lookups can join a read, so they come last. */
 static struct registry_check *next_for_app(struct registry_service *service) {
-    const bool can_join = service->source->sources != NULL;
-    struct registry_check *check =
-        registry_checks_next(can_join ? &service->app_checks : &service->app_lookups);
-    return check != NULL
-               ? check
-               : registry_checks_next(can_join ? &service->app_lookups : &service->app_checks);
+    struct registry_checks *queues[] = { &service->app_checks, &service->app_lookups };
+    service->is_lookups_turn = !service->is_lookups_turn && service->source->sources == NULL;
+    const size_t first = service->is_lookups_turn ? 1 : 0;
+    struct registry_check *check = registry_checks_next(queues[first]);
+    check = check != NULL ? check : registry_checks_next(queues[1 - first]);
+    /* A result that outlasts the next round is renewed there. */
+    const bool can_wait = service->source->sources != NULL && check != NULL && check->app_id != 0 &&
+                          check->until_ms > service->round_ms;
+    return can_wait ? NULL : check;
 }
 
 bool registry_service_check_next(struct registry_service *service) {
@@ -61,7 +64,9 @@ bool registry_service_check_next(struct registry_service *service) {
     const size_t turn = service->checks.turn;
     struct registry_check *check = registry_checks_next(&service->checks);
     const enum budget_account account =
-        check != NULL && check->was_accepted ? BUDGET_KNOWN : BUDGET_OWNER;
+        check != NULL && check->was_accepted && registry_service_has_credit(service, BUDGET_KNOWN)
+            ? BUDGET_KNOWN
+            : BUDGET_OWNER;
     if (!registry_service_has_credit(service, account)) {
         service->checks.turn = turn; /* The check keeps its place. */
         check = NULL;

@@ -71,6 +71,7 @@ struct registry_service {
     struct registry_checks checks;     /* For KMSRegistry's owner. */
     struct registry_checks app_checks; /* For the signatures of apps' owners. */
     struct registry_checks app_lookups;
+    bool is_lookups_turn;
     uint64_t apps_paid_until_ms; /* The time budget of these two. */
     struct registry_service_stats stats;
 };

@@ -351,6 +351,12 @@ void node_on_chain_close(struct node *node) {
 
 /* ---- Running on chain ---- */
 
+/* The registry service never waits longer than the chain's default. */
+static uint32_t refresh_ms_of(const struct node_config *config) {
+    const uint64_t refresh_ms = config->registry_refresh_s * 1000;
+    return refresh_ms < CHAIN_REFRESH_MS ? (uint32_t)refresh_ms : CHAIN_REFRESH_MS;
+}
+
 static RC open_sources(const struct node_config *config, atomic_bool *stop, struct sources **out,
                        struct status *why) {
     const struct registry_chain_cfg chain = config_chain(config, stop);
@@ -364,7 +370,7 @@ static RC open_sources(const struct node_config *config, atomic_bool *stop, stru
         .head = { chain.head_stall_ms, chain.head_skew_ms, CHAIN_REORG_MS },
         /* While the chain catches up, a head is dated by the previous refresh, or the one before. */
         .halt = { config->halt_s * 1000, chain.head_stall_ms + 2 * refresh_ms },
-        .timers = { refresh_ms, tick_ms < tick_ms_max ? tick_ms : tick_ms_max },
+        .timers = { refresh_ms_of(config), tick_ms < tick_ms_max ? tick_ms : tick_ms_max },
         .fault_hold_ms = 3 * refresh_ms,
         .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES,
         .custom_errors = abi_contract_errors,
@@ -393,6 +399,7 @@ RC node_run_on_chain(const struct node_args *args, const struct node_config *con
     struct registry_chain_cfg chain = config_chain(config, &chain_stop);
     chain.sources = sources;
     chain.stops = stops;
+    chain.refresh_ms = refresh_ms_of(config);
     TRY(registry_chain_init(&source, &chain, why));
     char host[CONFIG_URL_BYTES];
     config_url_host(config->node_url, host);

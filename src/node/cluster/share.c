@@ -24,8 +24,18 @@
  * for the same member's previous requests. A joining node makes one for each generation. */
 #define ATTESTATION_WAIT_MS_MAX 400u
 #define REFUSED_COUNT_MAX 16u
+#define DENIAL_REFRESH_COUNT \
+    3u /* With chain sources, a denial stands for this many refresh intervals. */
 #define NOT_HELD "this node does not hold the master secret with that hash"
 #define HALTED "the chain has halted, and no node gets a secret until it has caught up"
+
+/* A refusal that the registry's state has caused. */
+struct denial {
+    struct wallet wallet;
+    uint8_t wanted_hash[KEYS_HASH_BYTES];
+    uint64_t until_ms;
+    struct status why;
+};
 
 struct share {
     struct share_cfg cfg;
@@ -36,6 +46,8 @@ struct share {
     bool was_idle;            /* Likewise. The queue has been empty since that request. */
     /* Likewise. The latest members that were refused, by instance id modulo the count. */
     struct auth_instance refused[REFUSED_COUNT_MAX];
+    struct denial denials[REFUSED_COUNT_MAX]; /* Likewise. A ring. */
+    size_t denial_count;
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -84,6 +96,16 @@ static void check_attestation(struct share *share, const struct auth_instance *r
     share->waited_ms += clock_mono_ms() - started_at_ms;
 }
 
+static void remember_denial(struct share *share, const struct share_question *ask,
+                            const struct status *why) {
+    struct denial *denial = &share->denials[share->denial_count++ % REFUSED_COUNT_MAX];
+    const uint64_t hold_ms = (uint64_t)DENIAL_REFRESH_COUNT * share->cfg.chain.refresh_ms;
+    *denial = (struct denial){ .wallet = ask->wallet,
+                               .until_ms = clock_mono_ms() + hold_ms,
+                               .why = *why };
+    memcpy(denial->wanted_hash, ask->wanted_hash, KEYS_HASH_BYTES);
+}
+
 static bool lacks(const struct share *share, const uint8_t *hash) {
     AUTO(secret_close) struct secret copy = { 0 };
     return secret_init(&copy, KDF_MASTER_BYTES).err == E_OK &&
@@ -105,6 +127,12 @@ static bool may_read(struct share *share, const struct share_question *ask,
         return false;
     }
     for (size_t i = 0; i < REFUSED_COUNT_MAX; i++) {
+        const struct denial *denial = &share->denials[i];
+        if (clock_mono_ms() < denial->until_ms && wallet_equal(&denial->wallet, &ask->wallet) &&
+            generation_hash_equal(denial->wanted_hash, ask->wanted_hash)) {
+            answer->why = denial->why;
+            return false;
+        }
         if (wallet_equal(&share->refused[i].wallet, &ask->wallet) &&
             admission_refuses(share->cfg.admission, &share->refused[i], ask->wanted_hash,
                               &answer->why)) {
@@ -142,6 +170,7 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
     }
     struct auth_instance *refused = &share->refused[facts.instance.id % REFUSED_COUNT_MAX];
     if (!may_receive(share, &facts, answer)) {
+        remember_denial(share, ask, &answer->why);
         *refused = facts.instance;
         return false;
     }
@@ -156,6 +185,7 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
     receiver->version_id = facts.instance.version_id;
     if (envelope_public_parse(key, &receiver->key).err != E_OK) {
         refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is not a P-384 key");
+        remember_denial(share, ask, &answer->why);
         *refused = facts.instance;
         return false;
     }
@@ -233,6 +263,7 @@ static RC seal(struct share *share, const struct share_question *ask,
         held.entry.number == 0 ? NULL : generation_fault(share, ask, receiver, &held);
     if (fault != NULL) {
         refuse(answer, STATUS_PERMISSION_DENIED, fault);
+        remember_denial(share, ask, &answer->why);
         return ERR(NOT_FOUND);
     }
     TRY(odyn_address(share->odyn.client, &said.from, &answer->why));

@@ -472,8 +472,7 @@ static uint32_t sources_pause_ms(const struct tasks *tasks, const struct bootstr
     const bool is_unregistered = sources != NULL && rc.err == E_OK &&
                                  event->task == BOOTSTRAP_MEMBERSHIP &&
                                  !event->result.membership.is_permitted;
-    const uint32_t poll_ms =
-        is_unregistered ? (uint32_t)tasks->cfg.config->registry_refresh_s * 1000 : 0;
+    const uint32_t poll_ms = is_unregistered ? tasks->cfg.chain.refresh_ms : 0;
     return wait_ms > poll_ms ? wait_ms : poll_ms;
 }
 

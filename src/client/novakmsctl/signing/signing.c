@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 
-/* The retries while a node reads the chain take about ten seconds in total. */
-#define CHAIN_RETRY_COUNT 44u
+/* The retries while a node reads the chain take about 30 seconds: three of its refreshes. */
+#define CHAIN_RETRY_COUNT 132u
 #define CHAIN_RETRY_DOUBLING_COUNT 4u
 #define CHAIN_RETRY_MS_MIN 16L
 #define CHAIN_RETRY_MS 250L
