@@ -2,6 +2,7 @@
 """tools/host/decision.py, case by case and in seeded random histories of a model cluster."""
 import collections
 import dataclasses
+import pathlib
 import random
 import sys
 from typing import Any
@@ -13,7 +14,8 @@ from harness import ROOT
 sys.path.append(str(ROOT / "tools/host"))
 from decision import (LISTED_PER_URL_MAX, RESTART_WINDOW_S, Decision, Enclave, Instance,  # noqa: E402
                       Register, Restart, Stop, View, decide, host_of, reboot_obstacle, recent)
-from registrar import hide_url  # noqa: E402
+from registrar import Registrar, hide_url  # noqa: E402
+from slots import Failure  # noqa: E402
 
 LIMIT = 3
 SEED_COUNT = 300
@@ -103,6 +105,18 @@ def test_reboot(view: View, reason: str) -> None:
 def test_an_error_shows_no_api_key() -> None:
     address = "https://rpc.example/v2/Ab3-d_f9xyz"
     assert hide_url(f"({address}): bad key Ab3-d_f9xyz", address) == "(URL): bad key ..."
+
+
+def test_a_refusing_server_is_skipped(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "cast").write_text('#!/bin/sh\ncase $1$ETH_RPC_URL in wallet*|nonce*b.*) echo 7; esac\n')
+    (tmp_path / "cast").chmod(0o755)
+    (tmp_path / "cluster").write_text("rpc_url=https://a.invalid/key,https://b.invalid/key\n")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("NOVAKMS_RPC_URL", raising=False)
+    registrar = Registrar(str(tmp_path / "cluster"), [])
+    assert registrar.next_nonce() == 7
+    with pytest.raises(Failure, match="gas-price failed at a.invalid:"):
+        registrar.affordable_replacements()
 
 
 # --- random histories

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The registrar's account. Foundry's cast holds its key, and sends its transactions."""
+import contextlib
 import json
 import os
 import pathlib
 import re
 
 from cluster_view import execute
+from decision import host_of
 from slots import Failure, Json
 
 REPLACEMENT_GAS = 400_000  # One registration and one stop.
@@ -43,16 +45,24 @@ class Registrar:
         if done.returncode != 0 or not done.stdout.strip():
             text = hide_url(" ".join(done.stderr.split()), self.urls[0])
             self.urls.append(self.urls.pop(0))
-            raise Failure(f"cast {words[0]} failed: {text[:400]}")
+            where = "" if words[0] == "wallet" else " at " + host_of(self.urls[-1])
+            raise Failure(f"cast {words[0]} failed{where}: {text[:400]}")
         return done.stdout.strip()
+
+    def read(self, *words: str) -> int:
+        """Tries each server once."""
+        for _ in range(len(self.urls) - 1):
+            with contextlib.suppress(Failure):
+                return int(self.cast(*words))
+        return int(self.cast(*words))
 
     def next_nonce(self) -> int:
         """Ignores pending transactions, so a new transaction replaces one and never queues behind it."""
-        return int(self.cast("nonce", self.address, "--block", "latest"))
+        return self.read("nonce", self.address, "--block", "latest")
 
     def affordable_replacements(self) -> int:
-        price_wei = max(int(self.cast("gas-price")), 1)
-        return int(self.cast("balance", self.address)) // (price_wei * REPLACEMENT_GAS)
+        price_wei = max(self.read("gas-price"), 1)
+        return self.read("balance", self.address) // (price_wei * REPLACEMENT_GAS)
 
     def send(self, transaction: Json, nonce: int) -> str:
         """Returns the hash once the transaction has succeeded. After a failure it may still be mined."""
