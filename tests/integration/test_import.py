@@ -200,6 +200,7 @@ def test_another_deployment_gets_no_imported_key() -> None:
 
 
 def test_a_development_file_has_stand_ins_until_it_is_bound(node: Node) -> None:
+    say("app key retire .import/secp256k1 --version 1")
     say("app init --like novakms.app --app local")
     assert "stand-in" in say("app key add .import/new --type ed25519 --app local")
     assert "wrapped" not in Path("local").read_text()
@@ -210,7 +211,7 @@ def test_a_development_file_has_stand_ins_until_it_is_bound(node: Node) -> None:
                                f"kms_registry=0x{40 * '2'}\nrpc_url=http://127.0.0.1:{node.http[1]}\n")
     for command, name in ("init --like local", "copy"), ("pin", "local"):
         said = say(f"app {command} --app {name} --cluster cluster --app-id 3 --signer 0={ETHEREUM}")
-        assert said.count("app key import") == 4
+        assert said.count("app key import") == 3 and "secp256k1" not in said
         assert re.findall(r"key='(\S+)", Path(name).read_text()) == ["cards", "tokens", "users"]
 
 

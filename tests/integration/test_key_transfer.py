@@ -140,6 +140,8 @@ def test_an_export_needs_an_enabled_version_and_a_recipient(own: tuple[int, Conn
     assert call(kms, "ExportKey", USERS, recipient=ANYBODY).public_key == future
     call(kms, "DisableKey", USERS, version=2)
     with fails(FAILED_PRECONDITION, "disabled"):
+        call(kms, "ExportKey", USERS + "@0/ed25519", version=2, recipient=ANYBODY)
+    with fails(NOT_FOUND, "newest is 2"):
         call(kms, "ExportKey", USERS + "@0/ed25519", version=3, recipient=ANYBODY)
 
 
@@ -155,6 +157,7 @@ def test_each_export_is_logged_with_its_user_and_recipient(node: Node) -> None:
             call(agent, "ExportKey", name, version=1, recipient=ANYBODY.upper())
     eventually("both are logged", lambda: sum(name in e and ANYBODY in e for e in exports()) == 2,
                every_s=0.3)
+    assert all("secp256k1" in event for event in exports() if name in event)
 
 
 # --- both prefixes
@@ -321,6 +324,11 @@ def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
             with agent_process.fails("INVALID_ARGUMENT", "wrapped_key:"):
                 call(careless, "GetPublicKey", TREASURY + "@1/secp256k1", version=1, wrapped_key=right)
         assert use_both() == before
+        with Agent("--dev-dir", node.dir) as direct:
+            call(direct, "DisableKey", USERS, version=2)
+            call(direct, "RotateKey", USERS, from_version=2, confirm_reuse=True)
+            with agent_process.fails("FAILED_PRECONDITION", "version 2 of the key is disabled"):
+                call(direct, "ExportKey", USERS + "@0/secp256k1#ada", version=2, recipient=ANYBODY)
     finally:
         node.stop()
 

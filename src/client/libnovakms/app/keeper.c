@@ -210,8 +210,10 @@ static bool is_needed(const struct keeper *k) {
 /* Continues from check.record. */
 static void compare(struct keeper *k) {
     const struct check *check = &k->check;
-    /* A record of another type is another key's. A selector reaches all versions without it. */
-    const bool lacks_version = check->record.type == check->key->type &&
+    /* A record of another type is another key's. A selector reaches all versions without it. But an export needs
+     * its version in the record, so that the owner can disable it. */
+    const bool lacks_version = (check->record.type == check->key->type ||
+                                named_key_is_exportable(span_str(check->key->name))) &&
                                check->record.newest_version < check->key->newest_version;
     const bool is_new_import =
         check->key->wrapped.len > 0 && is_needed(k) && state_of(k, check->key)->passed_at_ms == 0;

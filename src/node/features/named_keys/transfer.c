@@ -47,7 +47,8 @@ static void audit_export(const struct key_use *use, const struct named_key_id *i
     char text[AGE_RECIPIENT_TEXT_BYTES];
     char detail[AUDIT_DETAIL_BYTES];
     age_recipient_write(recipient, text);
-    (void)snprintf(detail, sizeof(detail), "recipient=%s generation=%u", text, id->generation);
+    (void)snprintf(detail, sizeof(detail), "recipient=%s generation=%u type=%.16s", text,
+                   id->generation, named_key_type_name(id->type));
     event.name = id->name;
     event.number = id->version;
     event.detail = span_str(detail);
@@ -73,8 +74,7 @@ enum dispatch_outcome named_keys_export_key(struct dispatch_worker *worker,
     }
     DISPATCH_TRY(key_use_take_selector(&use));
     DISPATCH_TRY(key_use_read(&use, true)); /* An export is final, so it must not miss a disable. */
-    /* A record of another type does not say which versions this key has. */
-    if (!use.is_retyped && !key_use_check_exists(&use.record, in->version, &call->why)) {
+    if (!key_use_check_exists(&use.record, in->version, &call->why)) {
         return DISPATCH_FAILED;
     }
     DISPATCH_TRY(key_use_resolve(&use, in->version));

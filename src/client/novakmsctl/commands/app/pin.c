@@ -183,11 +183,11 @@ static void drop_stand_ins(struct app_file *file) {
     size_t count = 0;
     for (size_t i = 0; i < file->key_count; i++) {
         const struct app_key *key = &file->keys[i];
-        if (named_key_is_imported(span_str(key->name)) && key->wrapped.len == 0) {
+        if (!named_key_is_imported(span_str(key->name)) || key->wrapped.len > 0) {
+            memmove(&file->keys[count++], key, sizeof(*key));
+        } else if (key->current_version != 0) {
             ctl_warn("warning: the bound file lacks %s until you run `novakmsctl app key import`.",
                      key->name);
-        } else {
-            memmove(&file->keys[count++], key, sizeof(*key));
         }
     }
     file->key_count = count;
