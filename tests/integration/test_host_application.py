@@ -98,12 +98,15 @@ def test_a_fresh_host_serves_through_a_reboot_until_it_is_stopped(site: Site) ->
 
 
 def test_only_a_usable_image_replaces_the_running_one(site: Site) -> None:
-    site.start("first", "--wait=0")
+    site.start("first", "--wait=0", "--publish=8000")
     before = site.pids()
     assert "but the host is" in site.start("second", is_native=False, code=1)
     assert "has no keys" in site.start("second", "--debug-mode", code=1)
-    assert site.pids() == before
-    assert "larger instance" in site.start("second", "--cpus=4", code=1)
+    assert "reaches none" in site.start("first", "--nodes=8009=127.0.0.1:1", code=1)
+    assert site.pids() == before and not site.is_open("vsock/parent-8009")
+    with listen(site.root / "tcp/1"):
+        assert "larger instance" in site.start("second", "--nodes=8009=127.0.0.1:1", "--cpus=4", code=1)
+    site.check_relay("tcp/8000", "vsock/19/enclave-8000")
     assert "already runs" in site.start("first", "--wait=0")
     site.start("second", "--wait=0", "--memory=2500")
     assert [enclave["MemoryMiB"] for enclave in host_sim.enclaves(site.root)] == [3072]

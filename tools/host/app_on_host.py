@@ -70,6 +70,21 @@ def check(request: Json, image: bytes) -> None:
                       "Use another host, or run 'tools/host/application stop' first")
 
 
+def check_nodes(request: Json, relays: dict[str, str], former: dict[str, str]) -> None:
+    """A relay starts even if its node is unreachable, which would cut a running application off."""
+    changed = {name for name, _ in relays.items() ^ former.items() if name.startswith("node-")}
+    if not changed or request["wait_s"] == 0 or not is_active(ENCLAVE):
+        return
+    for _, name, port in request["nodes"]:
+        try:
+            run("socat", "-u", "/dev/null", f"TCP4:{name}:{port},connect-timeout=10")
+            return
+        except Failure:
+            say(f"cannot connect to {name}:{port}")
+    raise Failure("the host reaches none of --nodes, so the application keeps its image and relays. "
+                  "Check the names and the nodes' firewall; --wait 0 skips this check")
+
+
 def replace_image(request: Json, image: bytes, settings: str) -> None:
     was_active = is_active(ENCLAVE)
     run("systemctl", "stop", ENCLAVE, DEBUG)  # The pool cannot grow while an enclave runs.
@@ -115,12 +130,18 @@ def start(request: Json) -> Json:
     settings = f"CPUS={request['cpus']}\nMEMORY_MIB={request['memory_mib']}\n"
     run("systemctl", "enable", install.ALLOCATOR)
     run("systemctl", "enable", "--now", *SHARED)
-    set_relays(relays)
+    former = {path.name: path.read_text() for path in RELAYS.glob("[a-z]*")}
+    check_nodes(request, relays, former)
     waits = request["wait_s"] > 0 and not request["is_debug"]
     is_new = not (is_active(ENCLAVE) and has_text(SETTINGS, settings)
                   and (STATE / "app.eif").read_bytes() == image and (CONFIRMED.exists() or not waits))
-    if is_new:
-        replace_image(request, image, settings)
+    try:
+        set_relays(relays)
+        if is_new:
+            replace_image(request, image, settings)
+    except (Failure, OSError):
+        set_relays(former)
+        raise
     run("systemctl", "disable" if request["is_debug"] else "enable", ENCLAVE)
     enclave, since = DEBUG if request["is_debug"] else ENCLAVE, f"--since=@{time.time():.3f}"
     try:

@@ -86,7 +86,9 @@ def key_names(file: pathlib.Path) -> set[str]:
 def snapshot(net: Devnet, folder: pathlib.Path, target: pathlib.Path) -> None:
     """The developer's directory gets the files that it lacks from their own folder."""
     source = net.dir / HOMES / SOURCE
-    if source.exists() and str(folder.resolve()) == source.read_text():
+    if source.exists() and str(folder.resolve()) == source.read_text() and not any(
+            net.state["kms_registry"].lower().encode() in file.read_bytes().lower()
+            for file in folder.glob("*.app") if file.is_file()):
         raise Failure(f"this folder's application file is not for the devnet. Build in "
                       f"{source.with_name('developer')}, which takes your other files from here")
     copy_folder(folder, target, *LEFT_OUT)
