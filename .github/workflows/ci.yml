@@ -57,13 +57,17 @@ jobs:
         with:
           fetch-depth: 0 # Older releases are built from the history.
           persist-credentials: false
-      - if: matrix.stage == 'mbedtls-4'
+      - if: matrix.stage == 'mbedtls-4' || matrix.stage == 'rust'
         run: apt-get install -y --no-install-recommends bzip2 curl
       - if: matrix.stage == 'mbedtls-4'
         uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - if: matrix.stage == 'rust'
+        uses: dtolnay/rust-toolchain@stable
+        with:
+          components: clippy, rustfmt
       - run: .ci/run ${{ matrix.stage }}
       - if: failure()
         uses: actions/upload-artifact@v6
