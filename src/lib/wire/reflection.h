@@ -6,7 +6,8 @@
 #include "base/bytes.h"
 
 #define REFLECTION_REQUEST_BYTES_MAX ((size_t)1024)
-#define REFLECTION_ANSWER_BYTES_MAX ((size_t)14 * 1024)
+/* Fits the request, and keys.proto with its import. */
+#define REFLECTION_ANSWER_BYTES_MAX ((size_t)15 * 1024)
 
 /* A FileDescriptorSet of all services that are available over gRPC. tools/gen generates it. */
 extern const struct span reflection_files;
