@@ -334,8 +334,13 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
     rpc->deadline_at_ms = clock_mono_ms() + rpc->cfg.total_ms;
     rpc->waited_ms = 0;
     batch->custom_errors = rpc->cfg.custom_errors;
-    if (batch->count <= JSONRPC_REQUEST_CALL_COUNT_MAX || rpc->cfg.has_long_batches) {
-        return send_within_limit(rpc, batch, why);
+    const bool is_long = batch->count > JSONRPC_REQUEST_CALL_COUNT_MAX;
+    if (!is_long || rpc->cfg.has_long_batches) {
+        const struct rc rc = send_within_limit(rpc, batch, why);
+        /* A provider may stand in the light client's place. Some refuse a long batch with status 500. */
+        if (!is_long || !(batch->is_refused || rpc->reply.status == 500)) {
+            return rc;
+        }
     }
     jsonrpc_batch_discard(batch);
     batch->answer = json_array();
