@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from devnet_lib import Devnet
 
 Host = dict[str, Any]  # name, address, client_url, and slots: the name of each slot's latest node.
-HAPROXY = ROOT / ".cache/bin/haproxy"
+HAPROXY = shutil.which("haproxy", path=f"{ROOT}/.cache/bin:{os.environ.get('PATH', '')}:/usr/sbin")
 PCR_BYTES = 48
 # What the image of a cluster on plain Nitro must have, in the settings of a development build.
 IMAGE_SETTINGS = {"NODE_REQUIRE_TEE_KEY": "true", "NODE_HTTP_API": "false"}
@@ -105,7 +105,7 @@ class Hosts:
     def prepare(self) -> None:
         if shutil.which("socat") is None:
             raise Failure("socat is missing: tools/setup --devnet installs it")
-        if not HAPROXY.exists():
+        if not HAPROXY:
             raise Failure("haproxy is missing: tools/setup --devnet installs it")
         self.net.state.update(hosts=[], client_port=free_ports(1)[0])
 
