@@ -300,7 +300,9 @@ def test_upgrade(reader: Reader) -> None:
         file, listed = (reader.home / "kms.config" / name for name in ("settings.env", "custodians.txt"))
         file.write_text(re.sub(r"SNAPSHOT=\d{4}", "SNAPSHOT=2020", file.read_text()))
         listed.write_text(listed.read_text() + "Reviewed 7")
-        reader.run("-C .. novakmsctl upgrade 2 --pin", status=1)
+        shutil.copy(reader.home / "kms.cluster", reader.home.parent)  # No folder is beside this copy.
+        reader.run("-C .. novakmsctl upgrade 2 --pin --cluster kms.cluster", status=1)
+        assert "SNAPSHOT=2020" in file.read_text()
         days = {time.strftime("%Y%m%d", time.gmtime())}
         reader.run(reader.take())
         days.add(time.strftime("%Y%m%d", time.gmtime()))
