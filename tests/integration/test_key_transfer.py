@@ -318,6 +318,7 @@ def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
         before = use_both()
         ctl("rotate", "--yes", at=node)
         node.kill()
+        (node.dir / "data.backup").unlink(missing_ok=True)  # It may have saved its data already.
         with Agent("--dev-dir", node.start().dir) as careless:
             create(careless, USERS, "ed25519", generation=1)
             create(careless, TREASURY, "p256", generation=1)
@@ -326,7 +327,7 @@ def test_the_files_keys_survive_a_rotation_and_a_loss(tmp_path: Path) -> None:
         assert use_both() == before
         with Agent("--dev-dir", node.dir) as direct:
             call(direct, "DisableKey", USERS, version=2)
-            call(direct, "RotateKey", USERS, from_version=2, confirm_reuse=True)
+            call(direct, "RotateKey", USERS, from_version=2, generation=1, confirm_reuse=True)
             with agent_process.fails("FAILED_PRECONDITION", "version 2 of the key is disabled"):
                 call(direct, "ExportKey", USERS + "@0/secp256k1#ada", version=2, recipient=ANYBODY)
     finally:
