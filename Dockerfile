@@ -19,7 +19,7 @@
 ARG BASE=debian:13-slim
 
 # By default all packages, including those of the base image, are today's, with their security updates. With
-# SNAPSHOT=20261230T000000Z they are those of that day, so the image is the same whenever it is built.
+# SNAPSHOT=20270101T000000Z they are those of that day, so the image is the same whenever it is built.
 FROM ${BASE} AS toolchain
 ARG SNAPSHOT=
 ARG DEBIAN_MIRROR=http://deb.debian.org/debian

@@ -39,7 +39,7 @@ def run(*arguments, prefix=(), **env):
 
 def test_it_reports_a_production_build():
     code, out, err = run("--version")
-    assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.5.0 (production)", "")
+    assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.6.0 (production)", "")
 
 
 @pytest.mark.parametrize("flag", [["--dev"], ["--dir", "/tmp"], ["--dev", "--dir", "/tmp"]])

@@ -28,7 +28,7 @@ FILES = SETTINGS, CUSTODIANS, AUTHORITIES, BLOBS
 EMBEDDED = {CUSTODIANS: "src/node/keys/custodians.txt", AUTHORITIES: "src/node/config/chain-sources.pem"}
 FILE_BYTES_MAX = 512 * 1024
 # The day of Debian's packages for this release. Move it with each release.
-RELEASE_SNAPSHOT = "20261230T000000Z"
+RELEASE_SNAPSHOT = "20270101T000000Z"
 LATEST = "latest"
 
 FIXED_ARGUMENTS = {"NOVA_KMS_LEGACY": "OFF", "NOVA_KMS_TAKEOVER": "OFF"}

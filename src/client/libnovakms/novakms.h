@@ -97,7 +97,7 @@ enum novakms_code {
 /* Returns a code's name, such as "NOT_FOUND", or "UNKNOWN" for an invalid code. The string is
  * static. Thread-safe. */
 NOVAKMS_API const char *novakms_code_name(enum novakms_code code);
-/* Returns the library's version, such as "0.5.0". The string is static. Thread-safe. */
+/* Returns the library's version, such as "0.6.0". The string is static. Thread-safe. */
 NOVAKMS_API const char *novakms_version(void);
 
 /* A borrowed range of bytes. ptr may be NULL if len is 0. */
