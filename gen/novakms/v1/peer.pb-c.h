@@ -447,7 +447,7 @@ struct  Novakms__V1__GetDigestResponse
 
 
 /*
- * The secret travels in an envelope (docs/developers/http-api.md) with the HKDF label "NovaKMS:Secret:v1",
+ * The secret travels in an envelope (docs/platform/http-api.md) with the HKDF label "NovaKMS:Secret:v1",
  * between two P-384 keys that the nodes generate for this call. Odyn only signs, so the two runtimes'
  * encryption schemes may differ. Each side's key_signature is an EIP-191 signature, by the wallet of the TLS
  * connection, of the text for its role:

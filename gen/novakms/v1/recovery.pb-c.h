@@ -123,7 +123,7 @@ struct  Novakms__V1__GetRecoveryResponse
    */
   ProtobufCBinaryData kms_registry;
   /*
-   * If not empty, a takeover (docs/operators/takeover.md) would lose the data that this message
+   * If not empty, a takeover (docs/platform/takeover.md) would lose the data that this message
    * describes, and is waiting for Resume. hold_id then identifies that loss, although is_data_held
    * is false.
    */

@@ -157,7 +157,7 @@ void replica_set_head(struct replica *r, uint64_t head_block, uint64_t head_unix
  * Call it before the secret is used or handed out. */
 void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                       const uint8_t id[static REPLICA_HOLD_BYTES]);
-/* The id prefix of a takeover (docs/operators/takeover.md). The data is not lost: the Python and
+/* The id prefix of a takeover (docs/platform/takeover.md). The data is not lost: the Python and
  * Rust nodes still have it. */
 #define REPLICA_HOLD_TAKEOVER "takeover"
 static inline bool replica_hold_is_takeover(const uint8_t id[static REPLICA_HOLD_BYTES]) {

@@ -87,7 +87,7 @@ static bool parse_head(struct http_reading *r, struct span text) {
 }
 
 /* The platform's runtime treats "out of sync" as a transient error
- * (docs/developers/http-api.md). */
+ * (docs/platform/http-api.md). */
 #define NO_MEMORY \
     "this node is out of sync with its callers: it has no memory for more requests; try again"
 

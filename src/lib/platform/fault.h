@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The errors of the platform's JSON calls, which the node's HTTP API and the agent both serve.
  *
- * The platform's runtime searches an error's body for phrases (docs/developers/http-api.md).
+ * The platform's runtime searches an error's body for phrases (docs/platform/http-api.md).
  * "Key not found" makes it forget a wallet, and some other phrases make it avoid the node. No
  * message therefore contains a key or the text of an internal error. Any thread. */
 #pragma once

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP/JSON API of the Python and Rust nodes (docs/developers/http-api.md), on the plain
+/* The HTTP/JSON API of the Python and Rust nodes (docs/platform/http-api.md), on the plain
  * port: /nonce, /kms/derive, /kms/data and /nodes. This module checks a request's signature and
  * envelope, and then calls KmsService on behalf of its wallet (rpc_caller_open). The rules and
  * limits of all other calls therefore apply. Everything runs on the plain worker's loop, and
