@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A node's enclave, if you package the image with Enclaver yourself. The platform generates its own file and
-# ignores this one. It has not been run: no Nitro hardware was at hand. docs/platform/image.md, "Running the
+# ignores this one. It is untested on Nitro hardware. See docs/platform/image.md, "Running the
 # image yourself".
 version: v1
 name: nova-kms

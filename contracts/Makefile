@@ -1,4 +1,4 @@
-# Deploys and tests the contracts; the steps of docs/operators/deployment.md.
+# Deploys and tests the contracts, for docs/operators/deployment.md and docs/platform/deployment.md.
 #
 #   make deploy-cluster      OWNER, PRIVATE_KEY, optionally SALT; all contracts of a cluster on plain Nitro
 #   make deploy              NOVA_APP_REGISTRY_PROXY, PRIVATE_KEY

@@ -130,7 +130,7 @@ def add_node(cluster: Cluster) -> None:
 
 
 def replace_oldest(cluster: Cluster) -> None:
-    """Follows docs/operators/cluster.md. The platform stops an enclave without a signal."""
+    """Follows docs/platform/cluster.md. The platform stops an enclave without a signal."""
     add_node(cluster)
     number = cluster.numbers[0]
     cluster.kill(number)

@@ -478,7 +478,7 @@ void check_data_call(struct world *w, const struct machine *m) {
     if (w->disaster.is_lost && m->secret == w->disaster.secret) {
         world_fail(w, "n%u answers for data that was lost, and not brought back yet", m->idx);
     }
-    /* No durability_reset excuses this: only the owner, or a first release that serves an empty store. */
+    /* No durability_reset excuses this: only the owner, or an early 0.1.0 node that serves an empty store. */
     for (size_t i = 0; i < w->write_count && w->old_percent == 0 && !w->disaster.has_owner_acted;
          i++) {
         const struct write *write = &w->writes[i];

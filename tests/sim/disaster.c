@@ -26,7 +26,7 @@ void disaster_init(struct world *w) {
     if (rng_mix(w->seed ^ UINT64_C(0x6469736173746572)) % ONE_IN != 0) {
         return;
     }
-    /* Nodes of the first release have given nobody a share. */
+    /* Nodes of early 0.1.0 have given nobody a share. */
     w->old_percent = w->old_percent == 100 ? 0 : w->old_percent;
     d->is_drawn = true;
     d->stops_left = rng_once_in(&w->rng, 2) ? 2 : 1;
@@ -213,7 +213,7 @@ static void give_share(struct world *w) {
     }
 }
 
-/* None of the first release is started before data is served again. */
+/* No node of early 0.1.0 is started before data is served again. */
 static void stop_old(struct world *w) {
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];

@@ -121,7 +121,7 @@ void node_boot(struct world *w, struct machine *m) {
     m->is_up = true;
     m->process_id++;
     m->booted_at_ms = w->now_ms;
-    /* Nobody goes back to the first release. */
+    /* No node is downgraded to early 0.1.0. */
     bool is_upgraded =
         w->old_percent < 100 && m->process_id > 1 && (!m->is_old || rng_once_in(&w->rng, 2));
     m->is_old = !is_upgraded && rng_below(&w->rng, 100) < w->old_percent;

@@ -113,7 +113,7 @@ class Checks(GuestChecks):
 
     def ready(self) -> None:
         """once registered, the node gets the master secret whose hash is on the chain"""
-        for node in self.nodes:  # One at a time, as in docs/operators/deployment.md.
+        for node in self.nodes:  # One at a time, as in docs/platform/deployment.md.
             node.register(self.chain)
             node.wait("the node is ready", lambda: node.get("/health") == {"status": "healthy"})
             held, on_chain = node.get("/status")["node"]["master_secret_hash"], self.chain.secret_hash()

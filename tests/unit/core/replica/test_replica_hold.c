@@ -131,7 +131,7 @@ static void test_a_page_counts_as_it_was_made(void **state) {
     cluster_close(&c);
 }
 
-/* One of the first release serves whatever there is: that proves nothing. */
+/* A node of early 0.1.0 serves whatever there is: that proves nothing. */
 static void test_a_release_without_recovery_does_not_end_the_wait(void **state) {
     (void)state;
     struct cluster c;

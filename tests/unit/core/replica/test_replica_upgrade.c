@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who counts for QUORUM beside members of the first release, which count whom the registry lists. */
+/* Who counts for QUORUM beside members of early 0.1.0, which count whom the registry lists. */
 #include "voter_set_fixture.h"
 
 static bool are_both_in_service(void) {
     return is_in_service(&c.nodes[1]) && is_in_service(&c.nodes[2]);
 }
 
-/* Two of the first release have asked the founder, and it has not been answered by them yet: they may
+/* Two nodes of early 0.1.0 have asked the founder, and it has not been answered by them yet: they may
  * have written something together, which it does not know. */
 static void test_members_of_7fb4dd1_that_only_sent_requests(void **state) {
     (void)state;
@@ -22,7 +22,7 @@ static void test_members_of_7fb4dd1_that_only_sent_requests(void **state) {
     cluster_close(&c);
 }
 
-/* A third node has started from the second, and the founder does not know: with one of the first release
+/* A third node has started from the second, and the founder does not know: with a node of early 0.1.0
  * they are three of five that the registry lists. The next one needs what these agreed on. */
 static void test_a_member_of_7fb4dd1_and_a_lagging_founder(void **state) {
     (void)state;
@@ -44,7 +44,7 @@ static void test_a_member_of_7fb4dd1_and_a_lagging_founder(void **state) {
     cluster_close(&c);
 }
 
-/* One of two that count is cut off when a third node begins, and one of the first release: it does not
+/* One of two that count is cut off when a third node begins, and a node of early 0.1.0: it does not
  * know that the registry's list counts as well, and would prove that nothing was written. */
 static void test_a_member_of_7fb4dd1_and_a_partitioned_voter(void **state) {
     (void)state;
@@ -60,7 +60,7 @@ static void test_a_member_of_7fb4dd1_and_a_partitioned_voter(void **state) {
     cluster_close(&c);
 }
 
-/* One of the first release has written something with the first, and begins again as a later one. The
+/* A node of early 0.1.0 has written something with the first, and begins again as a later one. The
  * second does not have it yet, and nobody else says any more that the registry's list counts. */
 static void test_a_member_of_7fb4dd1_is_upgraded(void **state) {
     (void)state;
@@ -109,7 +109,7 @@ static void test_an_upgrade_seen_only_through_requests(void **state) {
     cluster_close(&c);
 }
 
-/* Two of the first release agree with the founder, and the second node does not reach them. The third one
+/* Two nodes of early 0.1.0 agree with the founder, and the second node does not reach them. The third one
  * starts from the second, and must be told that there are such. */
 static void test_a_node_that_reaches_no_member_of_7fb4dd1(void **state) {
     (void)state;

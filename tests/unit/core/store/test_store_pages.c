@@ -343,7 +343,7 @@ static struct store_app_digest digest_for(const struct store *s, const struct st
     return out;
 }
 
-/* Members of all releases compare it. The figure is from the first release's digest_of. */
+/* Members of all releases compare it. The figure is from early 0.1.0's digest_of. */
 static void test_digest_stays_the_same(void **state) {
     (void)state;
     struct store_cfg cfg = fixture_cfg(1);
