@@ -286,7 +286,7 @@ struct  Novakms__V1__ShowBackupResponse
 
 
 /*
- * The parts of a restore text of version 2 (docs/operators/backup.md) that the rest of the request does not have.
+ * The parts of a restore text of version 2 (docs/reference/permissions.md) that the rest of the request does not have.
  */
 struct  Novakms__V1__RestoreTerms
 {

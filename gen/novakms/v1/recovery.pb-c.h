@@ -280,7 +280,7 @@ struct  Novakms__V1__FetchShareResponse
    */
   ProtobufCBinaryData share;
   /*
-   * The share's metadata, readable by people and programs (format: docs/operators/recovery.md).
+   * The share's metadata, readable by people and programs (format: docs/reference/recovery-formats.md).
    */
   char *text;
   /*
@@ -416,7 +416,7 @@ struct  Novakms__V1__ResumeRequest
   ProtobufCMessage base;
   ProtobufCBinaryData hold_id;
   /*
-   * KMSRegistry's owner's signature of the text in docs/operators/backup.md: 65 bytes from
+   * KMSRegistry's owner's signature of the text in docs/reference/permissions.md: 65 bytes from
    * personal_sign, or up to 4096 bytes that a contract accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;

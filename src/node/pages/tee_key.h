@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports which applications call without proof of their enclave key
- * (docs/operators/upgrade.md): in /metrics, in /status and on the status page. If a body is
+ * (docs/platform/upgrade.md): in /metrics, in /status and on the status page. If a body is
  * full, its `failed` flag is set. Any thread. */
 #pragma once
 

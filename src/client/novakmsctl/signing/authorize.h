@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The one way in which a command gets an owner's or a delegate's signature (docs/operators/deployment.md#signing-as-an-owner). The
+/* The one way in which a command gets an owner's or a delegate's signature (docs/operators/signing.md). The
  * command lists CTL_SIGNING_USES among its options, calls ctl_authorization_begin, builds its texts with the times
  * that this returns, and calls ctl_authorize. A text is always built here, never taken from a file or a node.
  * One thread. */

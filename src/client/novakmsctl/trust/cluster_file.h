@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster file, which names a cluster's chain, contracts and RPC servers (docs/operators/deployment.md#the-cluster-file).
+/* The cluster file, which names a cluster's chain, contracts and RPC servers (docs/operators/cluster-file.md).
  * Anybody may have written it. So it has no entry that decides which code is accepted, and the options
  * record which of their values only the file vouches for. One thread. */
 #pragma once

@@ -110,7 +110,7 @@ static void check_origin(const struct ctl_survey *s, struct ctl_report *r) {
     } else if (!is_reported) {
         detail = "These nodes do not report the master secret's origin, like 0.3.0 and older.";
         action = "Deploy a new cluster with this release, because an upgrade cannot supply the "
-                 "origin. For a cluster in use, docs/operators/cluster.md lists other evidence.";
+                 "origin. For a cluster in use, docs/older/adopt.md lists other evidence.";
     }
     ctl_item_advise(ctl_report_add(r, TOPIC_SECRET_ORIGIN, &holders, "%s", detail), "%s", action);
 }

@@ -307,7 +307,7 @@ static const char *find_conflict(const struct ctl_options *o) {
     if (o->verify.image != NULL) {
         return "--image needs your own build, so nothing was verified. In the source tree, run "
                "'sudo tools/release/image --keep build-COMMIT', then 'tools/release/verify-image "
-               "FILE --build build-COMMIT --measurement 0x...'. See docs/verify.md.";
+               "FILE --build build-COMMIT --measurement 0x...'. See docs/platform/verify.md.";
     }
     if (o->verify.document != NULL && (o->operand_count > 0 || o->verify.save != NULL)) {
         return "--document checks a file, so it excludes URL and --save.";
