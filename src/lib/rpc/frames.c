@@ -131,6 +131,7 @@ static void activate(struct link *link, size_t frame_bytes_max) {
 static void on_trust(struct rpc_session *s) {
     const struct rpc_server_cfg *cfg = &s->worker->server->cfg;
     s->is_trusted = true;
+    placement_exempt(s->worker->server->placement, &link_of(s)->placed);
     take_frames_of(link_of(s), cfg->frame_bytes_max);
     net_conn_limits(s->conn)->idle_timeout_ms = cfg->idle_timeout_ms;
 }

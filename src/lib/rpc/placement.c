@@ -27,6 +27,7 @@ struct placement {
     struct place *buckets[BUCKET_COUNT]; /* As many places as connections, at most. */
     uint32_t conn_counts[RPC_WORKER_COUNT_MAX];
     uint32_t anonymous_count;
+    uint32_t exempt_count;
     uint64_t anonymous_number; /* Of the latest. */
     struct net_budget anonymous_budget;
     struct placement_cfg cfg;
@@ -102,7 +103,7 @@ static struct place *find_or_add(struct placement *p, const struct wallet *walle
 static RC add_anonymous(struct placement *p, struct placed *out) {
     ENSURE(p->anonymous_count < p->cfg.conn_anonymous_max, QUOTA);
     p->anonymous_count++;
-    *out = (struct placed){ least_loaded(p), &p->anonymous_budget, ++p->anonymous_number };
+    *out = (struct placed){ least_loaded(p), &p->anonymous_budget, ++p->anonymous_number, false };
     return OK;
 }
 
@@ -111,7 +112,7 @@ static RC add_of_wallet(struct placement *p, const struct wallet *wallet, struct
     ENSURE(place != NULL, NOMEM);
     ENSURE(place->conn_count < p->cfg.conn_per_wallet_max, QUOTA);
     place->conn_count++;
-    *out = (struct placed){ place->worker_idx, &place->budget, 0 };
+    *out = (struct placed){ place->worker_idx, &place->budget, 0, false };
     return OK;
 }
 
@@ -126,7 +127,7 @@ RC placement_add(struct placement *p, const struct wallet *wallet, struct placed
 }
 
 bool placement_is_displaced(struct placement *p, const struct placed *placed) {
-    if (placed->anonymous_number == 0) {
+    if (placed->anonymous_number == 0 || placed->is_exempt) {
         return false;
     }
     (void)pthread_mutex_lock(&p->lock);
@@ -137,11 +138,23 @@ bool placement_is_displaced(struct placement *p, const struct placed *placed) {
     return is_displaced;
 }
 
-void placement_remove(struct placement *p, const struct wallet *wallet, uint32_t worker_idx) {
+void placement_exempt(struct placement *p, struct placed *placed) {
+    if (placed->anonymous_number == 0 || placed->is_exempt) {
+        return;
+    }
     (void)pthread_mutex_lock(&p->lock);
-    p->conn_counts[worker_idx]--;
+    placed->is_exempt = p->exempt_count < (p->cfg.conn_anonymous_max + 3) / 4;
+    p->exempt_count += placed->is_exempt ? 1 : 0;
+    (void)pthread_mutex_unlock(&p->lock);
+}
+
+void placement_remove(struct placement *p, const struct wallet *wallet,
+                      const struct placed *placed) {
+    (void)pthread_mutex_lock(&p->lock);
+    p->conn_counts[placed->worker_idx]--;
     if (wallet == NULL) {
         p->anonymous_count--;
+        p->exempt_count -= placed->is_exempt ? 1 : 0;
     } else {
         struct place **at = bucket_of(p, wallet);
         while (*at != NULL && !wallet_equal(&(*at)->wallet, wallet)) {

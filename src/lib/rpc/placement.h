@@ -12,6 +12,7 @@ struct placed {
     uint32_t worker_idx;
     struct net_budget *budget; /* Borrowed until placement_remove. */
     uint64_t anonymous_number; /* Counts the anonymous connections, from 1; otherwise 0. */
+    bool is_exempt;            /* By placement_exempt. */
 };
 
 struct placement;
@@ -33,4 +34,8 @@ RC placement_add(struct placement *p, const struct wallet *wallet, struct placed
 /* Returns true if an anonymous connection should make room: over half of the anonymous places are taken, and as many
  * connections have arrived since. Thread-safe. */
 bool placement_is_displaced(struct placement *p, const struct placed *placed);
-void placement_remove(struct placement *p, const struct wallet *wallet, uint32_t worker_idx);
+/* Exempts an anonymous connection from that, unless a quarter of the anonymous places are exempt already. Thread-safe. */
+void placement_exempt(struct placement *p, struct placed *placed);
+/* Undoes placement_add. Thread-safe. */
+void placement_remove(struct placement *p, const struct wallet *wallet,
+                      const struct placed *placed);

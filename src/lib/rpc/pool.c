@@ -122,8 +122,7 @@ static void free_bytes(void *arg) {
 static void bury(void *arg) {
     struct link *link = arg;
     struct rpc_server *server = link->session.worker->server;
-    placement_remove(server->placement, rpc_session_wallet(&link->session),
-                     link->placed.worker_idx);
+    placement_remove(server->placement, rpc_session_wallet(&link->session), &link->placed);
     atomic_fetch_sub_explicit(&server->conn_count, 1, memory_order_relaxed);
     tls_close(&link->parts.tls);
     if (link->parts.fd >= 0) {

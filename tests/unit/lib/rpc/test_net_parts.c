@@ -177,13 +177,34 @@ static void test_placement(void **state) {
     assert_ptr_not_equal(first.budget, other.budget);
     assert_int_equal(anonymous.budget->bytes_max, 20);
     assert_ptr_equal(anonymous.budget->parent, &budget);
-    placement_remove(p, &a, first.worker_idx);
+    placement_remove(p, &a, &first);
     assert_ok(placement_add(p, &a, &again));
     assert_int_equal(first.worker_idx, again.worker_idx); /* One is still there. */
-    placement_remove(p, &a, first.worker_idx);
-    placement_remove(p, &a, first.worker_idx);
-    placement_remove(p, NULL, anonymous.worker_idx);
+    placement_remove(p, &a, &first);
+    placement_remove(p, &a, &first);
+    placement_remove(p, NULL, &anonymous);
     placement_close(&p); /* With b in it. */
+    placement_close(&p);
+}
+
+static void test_exempt_connections_leave_room(void **state) {
+    (void)state;
+    struct placement *p = NULL;
+    struct placed placed[8];
+    assert_ok(
+        placement_init(&p, &(struct placement_cfg){ .worker_count = 1, .conn_anonymous_max = 8 }));
+    for (size_t i = 0; i < 8; i++) {
+        assert_ok(placement_add(p, NULL, &placed[i]));
+        placement_exempt(p, &placed[i]);
+        placement_exempt(p, &placed[i]); /* Each signed call asks. */
+    }
+    for (size_t i = 0; i < 8; i++) {
+        assert_int_equal(placement_is_displaced(p, &placed[i]), i == 2 || i == 3);
+    }
+    placement_remove(p, NULL, &placed[0]);
+    placement_exempt(p, &placed[2]);
+    assert_false(placement_is_displaced(p, &placed[2]));
+    assert_true(placement_is_displaced(p, &placed[3]));
     placement_close(&p);
 }
 
@@ -357,6 +378,7 @@ int main(void) {
         cmocka_unit_test(test_placement),
         cmocka_unit_test(test_visitor_addresses),
         cmocka_unit_test(test_connections_per_address),
+        cmocka_unit_test(test_exempt_connections_leave_room),
         cmocka_unit_test(test_latency),
         cmocka_unit_test(test_mailbox),
         cmocka_unit_test(test_mail_from_the_loops_thread),
