@@ -9,7 +9,13 @@
 #include "novakmsctl/common/run.h"
 #include "novakmsctl/trust/recognize.h"
 
-static json_t *found; /* A ctl_call_fn has no argument for it. */
+#define NO_REPORT                                                                              \
+    "losses of data cannot be checked, because no node that proves the signer is in service; " \
+    "see `novakmsctl status`."
+
+/* A ctl_call_fn has no argument for these. */
+static json_t *found;
+static bool needs_report;
 
 static enum ctl_exit take_report(const Novakms__V1__LossReport *report, bool *is_complete) {
     (void)json_array_clear(found);
@@ -48,12 +54,13 @@ static enum ctl_exit ask(const struct ctl_options *o, struct novakms *client) {
         return CTL_DONE;
     }
     /* The operator must not hide a loss behind a node that is out of service. */
-    if (is_app_registry && !is_serving) {
-        ctl_complain("losses of data cannot be checked, because no node that proves the signer is "
-                     "in service; see `novakmsctl status`.");
+    if (is_app_registry && !is_serving && needs_report) {
+        ctl_complain(NO_REPORT);
         return CTL_UNAVAILABLE;
     }
-    if (is_app_registry) {
+    if (is_app_registry && !is_serving) {
+        ctl_warn("warning: " NO_REPORT);
+    } else if (is_app_registry) {
         ctl_warn("warning: nodes of release 0.5.0 report no losses of data, and let the operator "
                  "restore single keys. "
                  "Ask the operator to upgrade, and look for gaps with `novakmsctl audit`.");
@@ -61,7 +68,8 @@ static enum ctl_exit ask(const struct ctl_options *o, struct novakms *client) {
     return CTL_DONE;
 }
 
-enum ctl_exit ctl_losses_read(const struct ctl_options *aimed, json_t **out) {
+enum ctl_exit ctl_losses_read(const struct ctl_options *aimed, bool is_required, json_t **out) {
+    needs_report = is_required;
     found = json_array();
     *out = found;
     return ctl_run_call(aimed, ask, CTL_IDENTITY_SIGNS);

@@ -181,9 +181,10 @@ static enum ctl_exit check_losses(const struct ctl_options *o, struct check *c) 
     uint64_t last_unix_ms = 0;
     bool is_dated = true;
     char date[CLOCK_TEXT_BYTES];
-    CTL_TRY(ctl_losses_read(o, &c->losses));
     const bool is_strict = o->app.is_strict && c->doc.file.format == APP_FILE_FORMAT_ATTESTED;
-    if (accepted_unix_ms == 0 && o->operand_count == 0 && !is_strict) {
+    const bool is_required = accepted_unix_ms != 0 || o->operand_count > 0 || is_strict;
+    CTL_TRY(ctl_losses_read(o, is_required, &c->losses));
+    if (!is_required) {
         return CTL_DONE;
     }
     for (size_t i = 0; i < json_array_size(c->losses); i++) {
