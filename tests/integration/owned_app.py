@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """An attested application on a plain devnet, whose owner is not the operator."""
 import contextlib
+import importlib
 import os
 import pathlib
 import re
 import subprocess
 from collections.abc import Iterator
+from typing import Any
 
-from harness import ROOT, eventually
+from harness import ROOT, Wallet, eventually
 from scenario import Done, await_state, members, plain_devnet
 import devnet_example
 from devnet_env import enter_developer
@@ -15,6 +17,9 @@ from devnet_people import People
 from devnet_plain import PlainDevnet
 from lifecycle_net import SETTINGS
 
+backup_pb = importlib.import_module("novakms.v1.backup_pb2")
+
+HEADER_BYTES, FRAME_BYTES = 97, 133
 # The nodes' timers are short, but a stall of the machine is no outage.
 TIMERS = {**SETTINGS, "REGISTRY_CACHE_TTL_SECONDS": "180"}
 PROGRAM = """
@@ -50,6 +55,17 @@ class OwnedApp:
         done = self.people.type("developer", enter_developer(self.net), line)
         assert code in (None, done.returncode), f"{command}: {done.stdout}{done.stderr}"
         return done
+
+    def restore_request(self, signer: str, text: str, **fields: Any) -> tuple[Any, list[bytes]]:
+        """Returns a first request for the operator's backup, signed by that person, and the parts."""
+        data, at, parts = (self.people.home("operator") / "kms.backup").read_bytes(), HEADER_BYTES, []
+        while at < len(data):
+            parts.append(data[at:at + FRAME_BYTES + int.from_bytes(data[at:at + 4], "big")])
+            at += len(parts[-1])
+        wallet = Wallet((self.people.home(signer) / "owner.key").read_text().strip().removeprefix("0x"))
+        fields["pass"] = {"until": int(text.split(":")[-1]), "signature": wallet.sign(text.encode())}
+        return backup_pb.RestoreBackupRequest(header=data[:HEADER_BYTES], end=parts[-1][4:],
+                                              restore_id=bytes(16), **fields), parts
 
     def start(self) -> subprocess.Popen[str]:
         devnet_example.write(self.home)

@@ -1,20 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operator can force a loss of data, but the agent and `app check` report each one, and a salvage
 needs the custodians. The tests are one story on a plain devnet."""
-import importlib
 import json
 import re
 from collections.abc import Iterator
 
 import pytest
 
-from harness import Conn, Wallet, parse_address
-from owned_app import OwnedApp, owned_app
+from harness import Conn, parse_address
+from owned_app import FRAME_BYTES, OwnedApp, backup_pb, owned_app
 from scenario import await_state, members
 
-backup_pb = importlib.import_module("novakms.v1.backup_pb2")
-
-HEADER_BYTES, FRAME_BYTES = 97, 133
 SIGNED = " --identity owner.key --yes"
 
 
@@ -71,17 +67,9 @@ def test_a_node_without_the_data_does_not_deny_a_loss(app: OwnedApp) -> None:
 
 def interrupt_restore(app: OwnedApp) -> None:
     """Sends the operator's backup, and stops calling once the node has written some of its records."""
-    home = app.people.home("operator")
-    data, at, parts = (home / "kms.backup").read_bytes(), HEADER_BYTES, []
-    while at < len(data):
-        parts.append(data[at:at + FRAME_BYTES + int.from_bytes(data[at:at + 4], "big")])
-        at += len(parts[-1])
     text = json.loads(app.people.ctl("restore kms.backup --show-text --json"))["text"]
-    signature = Wallet((home / "owner.key").read_text().strip().removeprefix("0x")).sign(text.encode())
-    request = backup_pb.RestoreBackupRequest(
-        header=data[:HEADER_BYTES], end=parts[-1][4:], restore_id=bytes(16),
-        terms={"hold_id": bytes.fromhex(re.findall(r"hold=(\w+)", text)[0])},
-        **{"pass": {"until": int(text.split(":")[-1]), "signature": signature}})
+    request, parts = app.restore_request(
+        "operator", text, terms={"hold_id": bytes.fromhex(re.findall(r"hold=(\w+)", text)[0])})
     with Conn(parse_address(app.people.nodes[0]["url"])) as conn:
         def has_written() -> bool:
             response = backup_pb.RestoreBackupResponse.FromString(

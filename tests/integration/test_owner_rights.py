@@ -7,10 +7,11 @@ import pathlib
 import re
 import shutil
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
-from harness import Node
+from harness import CallError, Conn, Node, parse_address
 from key_files import ETHEREUM, KEY as RAW
 from owned_app import OwnedApp, owned_app
 from scenario import await_state, ctl, members
@@ -168,6 +169,39 @@ def test_only_the_owner_restores_a_part_of_the_data(app: OwnedApp) -> None:
     assert balance() == "b'0'" and "agent.loss" not in app.log.read_text()
 
 
+def restore_text(app: OwnedApp) -> str:
+    done = app.owner("restore ../operator/kms.backup --app novakms.app --show-text --json")
+    return str(json.loads(done.stdout)["text"])
+
+
+def begin_restore(app: OwnedApp, text: str, **fields: Any) -> None:
+    request, _ = app.restore_request("developer", text, **fields)
+    with Conn(parse_address(app.net.nodes[0]["url"])) as conn:
+        conn.call_raw("BackupService/RestoreBackup", request.SerializeToString())
+
+
+def test_an_owners_signature_must_name_the_keys(app: OwnedApp) -> None:
+    _, _, _, chain, registry, *_, until = restore_text(app).split(":")
+    file_id = (app.people.home("operator") / "kms.backup").read_bytes()[16:48].hex()
+    with pytest.raises(CallError, match="version 2"):
+        begin_restore(app, f"NovaKMS:Restore:v1:{chain}:{registry}:{file_id}:2:{until}", app_id=2)
+
+
+def test_another_app_cannot_interrupt_a_restore(app: OwnedApp, tmp_path: pathlib.Path) -> None:
+    there = folder(app, tmp_path)
+    app.owner('app create --owner "$OWNER" --send-with "$SEND"', before=there)
+    app.people.ctl('app serve 3 --send-with "$SEND"')
+    await_state("the nodes serve it", lambda: app.owner(
+        "secret list --app-id 3" + signer(app) + KEY, None, there).returncode == 0, *members(app.net))
+    own = restore_text(app)
+    other = own.replace(":app=2:", ":app=3:")
+    begin_restore(app, own, app_id=2, terms={})
+    with pytest.raises(CallError, match="another app's data"):
+        begin_restore(app, other, app_id=3, terms={})
+    app.owner("restore ../operator/kms.backup --app novakms.app balance --yes" + KEY)
+    begin_restore(app, other, app_id=3, terms={})
+
+
 # --- a false node
 
 @pytest.fixture(scope="module")
@@ -283,3 +317,13 @@ def test_only_a_node_that_proves_the_pin_can_move_it(app: OwnedApp, laptop: str)
     refused = app.owner(f"{pin} --signer {DEVELOPER}", PERMISSION, there).stderr
     assert "is not the application file's" in refused  # The proof fails before any claim is read.
     assert "no node was asked" in app.owner(f"{pin}{signer(app)},1={DEVELOPER}", before=there).stderr
+
+
+def test_no_secret_is_sent_under_a_pin_that_may_be_retired(app: OwnedApp) -> None:
+    """The node reports nothing of this entry, as a false node would hide a rotation."""
+    app.net.append_generation(1, *("0x" + 64 * digit for digit in "123"))
+    options = f" --server {app.net.nodes[0]['url']}" + KEY
+    assert "later entry" in app.owner("secret set LATE 1" + options, PERMISSION).stderr
+    assert "LATE" not in app.owner("secret list" + options).stdout
+    assert "later entry" in app.owner("key disable wallet --version 1" + options).stderr
+    assert "stored" in app.owner('secret set LATE 1 --measurement "$MEASUREMENT"' + options).stdout

@@ -9,8 +9,15 @@
 #include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/node_status.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/trust/entries.h"
 #include "novakmsctl/trust/recognize.h"
+#include "novakmsctl/trust/trust.h"
 #include "registry/deployment.h"
+
+#define STALE_PIN                                                                                  \
+    "the application file's generation may be retired: %s. Whoever knows a retired generation "    \
+    "can pose as a node. Move the pin as `novakmsctl app check` says, or add --measurement 0x... " \
+    "with the nodes' verified code."
 
 static struct client_pin pin;
 
@@ -107,6 +114,35 @@ static enum ctl_exit read_signer(const char *option) {
     return CTL_DONE;
 }
 
+/* Whoever knows a retired generation can prove its signer, and would hide the rotation. Only the chain or verified
+ * code can rule that out. A command that sends no secret only warns, because a disable may be urgent. */
+static enum ctl_exit check_pin_is_newest(const struct ctl_options *o) {
+    const struct app_file *file = ctl_running_app();
+    if (!o->command->changes_app || file == NULL || !ctl_pin_is_required(file) ||
+        wallet_is_zero(&file->kms_generations) || o->where.rpc_url == NULL || o->signer != NULL ||
+        ctl_trust_is_chosen(o->trust)) {
+        return CTL_DONE;
+    }
+    const struct generation_list *entries = NULL;
+    struct status why = { 0 };
+    enum ctl_exit code = CTL_UNAVAILABLE;
+    const struct rc rc = ctl_entries_read_at(o, wallet_span(&file->kms_registry),
+                                             wallet_span(&file->kms_generations), &entries, &why);
+    if (rc.err == E_OK) {
+        if (entries->count <= file->signer_generation) {
+            return CTL_DONE;
+        }
+        status_set(&why, STATUS_PERMISSION_DENIED, "%s", "the chain has a later entry");
+        code = CTL_PERMISSION;
+    }
+    if (o->command->has_secret_operand) {
+        ctl_complain(STALE_PIN " Nothing was sent.", why.text);
+        return code;
+    }
+    ctl_warn("warning: " STALE_PIN, why.text);
+    return CTL_DONE;
+}
+
 enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use identity,
                             struct novakms *client) {
     bool lacks_pin = false;
@@ -122,6 +158,7 @@ enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use i
     if (o->signer != NULL && (lacks_pin || !is_applied)) {
         CTL_TRY(read_signer(o->signer));
     }
+    CTL_TRY(check_pin_is_newest(o));
     ctl_pin_require(client);
     /* A command that sends a secret must not connect before ctl_run_checked, and asks afterwards. */
     const bool asks_node = identity == CTL_IDENTITY_SIGNS && is_for_app(o, identity) &&

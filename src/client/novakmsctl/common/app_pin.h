@@ -13,7 +13,8 @@ void ctl_pin_set(const struct app_file *file);
 /* Makes a client without a connection require that pin, if one is set. */
 void ctl_pin_require(struct novakms *client);
 /* Call it for each client before its first call, as ctl_run_call does. Applies the pin. Without one, a command for
- * an application on AppRegistry needs --signer. May read the chain. Prints any error, and returns the exit code. */
+ * an application on AppRegistry needs --signer. If the file's generation may be retired, it refuses to send a secret, and
+ * warns of any other change. May read the chain. Prints any error, and returns the exit code. */
 enum ctl_exit ctl_pin_apply(const struct ctl_options *o, enum ctl_identity_use identity,
                             struct novakms *client);
 /* Refuses an owner's command without a pin if the node's build is for AppRegistry. The author of a cluster file can

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads a node's KMSGenerations contract (entries.h). */
+/* Reads a KMSGenerations contract (entries.h). */
 #include "novakmsctl/trust/entries.h"
 
 #include <string.h>
@@ -8,18 +8,18 @@
 #include "novakmsctl/trust/anchor.h"
 #include "registry/chain_generations.h"
 
-RC ctl_entries_read(const struct ctl_options *o, const struct ctl_node *node,
-                    const struct generation_list **out, struct status *why) {
+RC ctl_entries_read_at(const struct ctl_options *o, struct span kms_registry,
+                       struct span kms_generations, const struct generation_list **out,
+                       struct status *why) {
     static struct chain_generations seen;
-    const rotation_view *view = ctl_node_rotation(node);
     const struct ctl_cluster cluster = ctl_cluster_of_options(o);
     memset(&seen, 0, sizeof(seen));
     seen.has_confirmed = true; /* Only the head matters. */
     *out = &seen.latest;
-    if (view == NULL || view->kms_registry.len != WALLET_BYTES) {
+    if (kms_registry.len != WALLET_BYTES) {
         return FAIL(why, UNAVAILABLE, "the node has not reported its generations");
     }
-    if (view->generations_contract.len == 0) {
+    if (kms_generations.len == 0) {
         return OK;
     }
     struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
@@ -27,8 +27,8 @@ RC ctl_entries_read(const struct ctl_options *o, const struct ctl_node *node,
                                       .nova_app_registry = cluster.app_registry,
                                       .kms_app_id = cluster.kms_app_id,
                                       .timeout_ms = o->where.timeout_ms };
-    memcpy(cfg.kms_registry.bytes, view->kms_registry.data, WALLET_BYTES);
-    memcpy(cfg.kms_generations.bytes, view->generations_contract.data, WALLET_BYTES);
+    memcpy(cfg.kms_registry.bytes, kms_registry.ptr, WALLET_BYTES);
+    memcpy(cfg.kms_generations.bytes, kms_generations.ptr, WALLET_BYTES);
     AUTO(chain_close) struct chain *chain = NULL;
     struct rc rc = ctl_chain_open(&chain, &cfg, why);
     if (rc.err == E_OK) {
@@ -38,4 +38,15 @@ RC ctl_entries_read(const struct ctl_options *o, const struct ctl_node *node,
         status_complete(why, rc);
     }
     return rc;
+}
+
+RC ctl_entries_read(const struct ctl_options *o, const struct ctl_node *node,
+                    const struct generation_list **out, struct status *why) {
+    const rotation_view *view = ctl_node_rotation(node);
+    if (view == NULL) {
+        return ctl_entries_read_at(o, SPAN_EMPTY, SPAN_EMPTY, out, why);
+    }
+    return ctl_entries_read_at(
+        o, (struct span){ view->kms_registry.data, view->kms_registry.len },
+        (struct span){ view->generations_contract.data, view->generations_contract.len }, out, why);
 }

@@ -16,6 +16,8 @@
 #define KEY_COUNT_MAX 256u
 /* A client repeats a part if the response was lost. One that keeps doing so lacks the part that is next. */
 #define REPEAT_COUNT_MAX 3u
+/* After this long without a call, a selective restore gives way to another app's. Clients retry for longer. */
+#define YIELD_AFTER_MS 30000u
 
 _Static_assert(BACKUP_HOLD_BYTES == REPLICA_HOLD_BYTES, "a restore text names the hold");
 
@@ -222,6 +224,11 @@ RC backup_claim_restore(struct method_call *m, const Novakms__V1__RestoreBackupR
     TRY(end_check(m, r, read_request(&r->call, r)));
     /* An operator who could choose the keys could rewind one balance at will. */
     m->caller.app_id = m->env->shared.is_on_app_registry ? in->app_id : 0;
+    if (m->caller.app_id != 0 && r->claim.right == BACKUP_RESTORE_1) {
+        return FAIL(&m->why, DENIED,
+                    "signature: only the app's owner can sign this restore, with a text of version "
+                    "2, which names the keys");
+    }
     return claim_restore(m, r, in->pass);
 }
 
@@ -298,8 +305,20 @@ static RC start(struct backup_call *c, const struct request *r) {
     return OK;
 }
 
+/* Where owners sign, one of them could otherwise leave another's data partly restored. */
+static bool is_taken_by_another_app(const struct backup_service *s, uint64_t app_id) {
+    const struct restore_job *job = s->restore;
+    return s->cfg.shared->is_on_app_registry && app_id != 0 && job != NULL &&
+           job->restorer != NULL && job->claim.terms.app_id != 0 &&
+           job->claim.terms.app_id != app_id &&
+           clock_mono_ms() < job->called_at_ms + YIELD_AFTER_MS;
+}
+
 static RC find_job(struct backup_call *c, const struct request *r) {
     struct backup_service *s = c->service;
+    if (is_taken_by_another_app(s, r->wanted.app_id)) {
+        return FAIL(&c->why, UNAVAILABLE, "this node is restoring another app's data; try again");
+    }
     bool continues = can_continue(s->restore, r);
     if (!continues || backup_restorer_left(s->restore->restorer) > 0) {
         TRY(restore_check_unused(s->cfg.shared, &r->claim, c->now_unix_ms, &c->why));
