@@ -236,6 +236,16 @@ def test_the_owner_cannot_keep_former_code_in_an_anchor(world: World, users: lis
     next(third.home.rglob(".sync-*")).unlink()  # As if they had only fetched until after the rotation.
     assert "anchor add" in third.run(*SYNC, *third.key, "--out", "shares", code=None).stderr
     assert list(third.anchor()) == [current]
+
+    settings, = third.home.rglob(".sync-*")
+    saved = json.loads(settings.read_text())
+    del saved["drops_superseded"]  # As if 0.5.0 had synced the rotation.
+    settings.write_text(json.dumps(saved))
+    third.anchor("add", old)
+    third.anchor("remove", current)
+    assert list(third.anchor("add", current)) == [old, current]
+    third.run(*SYNC, code=None)
+    assert list(third.anchor()) == [current]
     cluster.await_voters()
     cluster.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, 1)
     cluster.kill(1)  # Its instance stays listed.

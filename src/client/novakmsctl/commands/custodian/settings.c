@@ -247,10 +247,12 @@ enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
 bool ctl_settings_has_rotated(const struct ctl_settings *settings,
                               const struct ctl_receipt *receipt) {
     const struct search last = search_for_remembered(settings);
+    const bool has_baseline =
+        last.has_hash && json_is_true(json_object_get(settings->latest, "drops_superseded"));
     return receipt->pending.id[0] != '\0' ||
            (receipt->current.id[0] != '\0' &&
-            (last.has_hash ? !generation_hash_equal(last.hash, receipt->current.hash)
-                           : receipt->current.generation != 0));
+            (has_baseline ? !generation_hash_equal(last.hash, receipt->current.hash)
+                          : receipt->current.generation != 0));
 }
 
 struct newest {
@@ -284,10 +286,10 @@ bool ctl_settings_save(struct ctl_settings *settings, const struct ctl_options *
     const uint8_t *kept = newest.remembered.is_found ? newest.remembered.hash : receipt->hash;
     hex_encode((struct span){ kept, GENERATION_HASH_BYTES }, hash);
     json_auto_t *now =
-        json_pack("{s:o,s:s*,s:o,s:s,s:[s,s],s:s,s:I}", "identity", absolute(o->where.identity),
+        json_pack("{s:o,s:s*,s:o,s:s,s:[s,s],s:s,s:I,s:b}", "identity", absolute(o->where.identity),
                   "recipient", o->recipient, "out", absolute(o->out), "rpc_url", o->where.rpc_url,
                   "shares", receipt->current.id, receipt->pending.id, "generation_hash", hash,
-                  "version", (json_int_t)receipt->version_id);
+                  "version", (json_int_t)receipt->version_id, "drops_superseded", 1);
     if (json_equal(now, settings->latest)) {
         return true;
     }

@@ -40,7 +40,8 @@ enum ctl_share_news { CTL_SHARE_UNCHANGED, CTL_SHARE_NEW, CTL_SHARE_LOST };
 enum ctl_share_news ctl_settings_compare(const struct ctl_settings *settings,
                                          const struct ctl_saved_share *share);
 /* Returns true if the fetch has saved a pending share, or one of another generation than the last successful sync.
- * Settings that name no generation stand for generation 0. */
+ * Settings that name no generation stand for generation 0. So do those of 0.5.0, whose sync left superseded code in
+ * the anchor. */
 bool ctl_settings_has_rotated(const struct ctl_settings *settings,
                               const struct ctl_receipt *receipt);
 /* Writes the completed options and the receipt's shares to the file, unless it has them. Returns false on an error. */
