@@ -116,14 +116,14 @@ static void check_current(struct review *r, const struct ctl_grant *grant, bool 
     (void)ctl_grant_hash_text(grant->terms.measurement, code);
     (void)clock_text(grant->active_unix_s, date);
     if (!is_covered || !match_images(r, grant)) {
-        add_problem(r,
-                    "grant %" PRIu64 " is for %s. It gives the code %s access from %s. Unless it "
-                    "is yours, run `novakmsctl app revoke %" PRIu64
-                    " %s`, and treat the owner's key as stolen.",
-                    grant->number,
-                    is_covered ? "none of the named images"
-                               : "other hosts than the file's and --role",
-                    code, date, grant->number, r->app);
+        add_problem(
+            r,
+            "grant %" PRIu64 " is for %s. It gives the code %s access from %s. If it is yours, %s, "
+                             "or revoke it. Otherwise run `novakmsctl app revoke %" PRIu64
+            " %s`, and treat the owner's key as stolen.",
+            grant->number,
+            is_covered ? "none of the named images" : "other hosts than the file's and --role",
+            code, date, is_covered ? "name its image" : "add its --role", grant->number, r->app);
     } else if (grant->state == CTL_GRANT_PENDING && r->o->operand_count == 0) {
         ctl_warn("warning: grant %" PRIu64 " gives the code %s access from %s. Name your images, "
                  "so that the check fails for other code.",
@@ -156,8 +156,9 @@ static void check_grant(struct review *r, const struct ctl_grant *grant) {
     }
     /* Grants before a named image's first are taken for its predecessors. */
     const bool is_other_code = !match_images(r, grant) && r->has_met_image;
-    if (is_new && grant->number > r->o->app.reviewed_number && grant->state == CTL_GRANT_REMOVED &&
-        (!is_covered || is_other_code)) {
+    /* app pin sees no image, so its note accepts only other hosts. */
+    if (grant->number > r->o->app.reviewed_number && grant->state == CTL_GRANT_REMOVED &&
+        (is_covered ? is_other_code : is_new)) {
         add_problem(
             r,
             "the removed grant %" PRIu64 " gave access %s. If it was yours, add --reviewed %" PRIu64

@@ -277,8 +277,10 @@ static void tell_image(const struct wish *w) {
 static void tell_state(const struct ctl_target *t, const struct wish *w) {
     char date[CLOCK_TEXT_BYTES];
     char delay[CTL_DURATION_TEXT_BYTES];
+    bool is_in_effect = true;
     for (size_t i = 0; i < w->count; i++) {
         const struct ctl_grant *grant = find_current(t, w->hashes[i]);
+        is_in_effect = is_in_effect && grant != NULL && grant->state == CTL_GRANT_ACTIVE;
         if (grant != NULL) {
             printf("Grant %" PRIu64 " allows this image on %s, %s %s.\n", grant->number,
                    ctl_hosts_name(&w->hosts, &grant->terms),
@@ -291,6 +293,9 @@ static void tell_state(const struct ctl_target *t, const struct wish *w) {
     } else if (!t->is_sent && t->record.delay_s > 0) {
         printf("The image gets access %s after the transaction.\n",
                ctl_duration_text(t->record.delay_s, delay));
+    }
+    if (!is_in_effect) {
+        printf("Wait until the grant is in effect: the next command stops the running enclave.\n");
     }
     if (!t->record.is_served) {
         ctl_tell_unserved(t->o.app_id);
