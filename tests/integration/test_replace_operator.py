@@ -126,7 +126,8 @@ def test_the_custodians_replace_an_operator_who_has_vanished(tmp_path: pathlib.P
         people.execute(page.take("app registrar"))
         deploy_application(people)
         address, _ = people.run_image()
-        assert address.lower() in people.develop(PRECAUTIONS).lower()
+        precautions = PRECAUTIONS.replace("--user ada ", "--user ada@example.com ")  # The README's user.
+        assert address.lower() in people.develop(precautions).lower()
         take_backup(people)
 
         former = people.nodes.pop()
