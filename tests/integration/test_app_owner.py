@@ -665,7 +665,7 @@ def test_the_check_notices_a_theft(cluster: PlainDevnet, tmp_path: pathlib.Path)
     assert "grant 6 is for other hosts" in alice.type(init.replace("init --new", "pin")).stderr
     assert "the removed grant 3 " in problems("app.eif")  # The pin has said nothing about that code.
     assert "Wait until" not in alice.app("allow", "app.eif").stdout
-    assert "Wait until" in alice.app("allow", "app.eif", "--any-host").stdout
+    assert "Wait until" in mallory.allow(app, b"foreign").stdout
     alice.send(alice.app("transfer", mallory.address))
     assert f"offered to {mallory.address}" in problems("--owner", alice.address)
     mallory.send(alice.app("transfer", mallory.address, "--trust-owner", alice.address))

@@ -324,6 +324,9 @@ def test_no_secret_is_sent_under_a_pin_that_may_be_retired(app: OwnedApp) -> Non
     app.net.append_generation(1, *("0x" + 64 * digit for digit in "123"))
     options = f" --server {app.net.nodes[0]['url']}" + KEY
     assert "later entry" in app.owner("secret set LATE 1" + options, PERMISSION).stderr
+    for unset, more in ("", ""), ("NOVAKMS_CLUSTER", " --server-wallet " + app.net.nodes[0]["wallet"]):
+        done = app.owner("secret set LATE 1" + options + more, USAGE, f"unset NOVAKMS_RPC_URL {unset}")
+        assert "may be retired" in done.stderr
     assert "LATE" not in app.owner("secret list" + options).stdout
     assert "later entry" in app.owner("key disable wallet --version 1" + options).stderr
     assert "stored" in app.owner('secret set LATE 1 --measurement "$MEASUREMENT"' + options).stdout

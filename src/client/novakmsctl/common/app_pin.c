@@ -14,10 +14,9 @@
 #include "novakmsctl/trust/trust.h"
 #include "registry/deployment.h"
 
-#define STALE_PIN                                                                                  \
-    "the application file's generation may be retired: %s. Whoever knows a retired generation "    \
-    "can pose as a node. Move the pin as `novakmsctl app check` says, or add --measurement 0x... " \
-    "with the nodes' verified code."
+#define STALE_PIN                                                                           \
+    "the file's generation may be retired, and whoever knows it could pose as a node: %s. " \
+    "Alternatively, add --measurement 0x... with the nodes' verified code."
 
 static struct client_pin pin;
 
@@ -114,26 +113,41 @@ static enum ctl_exit read_signer(const char *option) {
     return CTL_DONE;
 }
 
+/* Returns CTL_DONE if the user's own RPC server shows no entry after the file's pin. Otherwise sets *why. */
+static enum ctl_exit rule_out_later_entry(const struct ctl_options *o, const struct app_file *file,
+                                          struct status *why) {
+    const struct wallet contract = deployment_kms_generations(&file->app_registry);
+    const struct generation_list *entries = NULL;
+    if (o->where.rpc_url == NULL || o->cluster.names_rpc_url) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s",
+                   "only an RPC server of your own choice can rule that out, so add --rpc-url URL");
+        return CTL_USAGE;
+    }
+    if (ctl_entries_read_at(o, wallet_span(&file->kms_registry), wallet_span(&contract), &entries,
+                            why)
+            .err != E_OK) {
+        return CTL_UNAVAILABLE;
+    }
+    if (entries->count > file->signer_generation) {
+        status_set(why, STATUS_PERMISSION_DENIED, "%s",
+                   "the chain has a later entry, so move the pin as `novakmsctl app check` says");
+        return CTL_PERMISSION;
+    }
+    return CTL_DONE;
+}
+
 /* Whoever knows a retired generation can prove its signer, and would hide the rotation. Only the chain or verified
  * code can rule that out. A command that sends no secret only warns, because a disable may be urgent. */
 static enum ctl_exit check_pin_is_newest(const struct ctl_options *o) {
     const struct app_file *file = ctl_running_app();
     if (!o->command->changes_app || file == NULL || !ctl_pin_is_required(file) ||
-        wallet_is_zero(&file->kms_generations) || o->where.rpc_url == NULL || o->signer != NULL ||
-        ctl_trust_is_chosen(o->trust)) {
+        ctl_is_development(&o->where) || o->signer != NULL || ctl_trust_is_chosen(o->trust)) {
         return CTL_DONE;
     }
-    const struct generation_list *entries = NULL;
     struct status why = { 0 };
-    enum ctl_exit code = CTL_UNAVAILABLE;
-    const struct rc rc = ctl_entries_read_at(o, wallet_span(&file->kms_registry),
-                                             wallet_span(&file->kms_generations), &entries, &why);
-    if (rc.err == E_OK) {
-        if (entries->count <= file->signer_generation) {
-            return CTL_DONE;
-        }
-        status_set(&why, STATUS_PERMISSION_DENIED, "%s", "the chain has a later entry");
-        code = CTL_PERMISSION;
+    const enum ctl_exit code = rule_out_later_entry(o, file, &why);
+    if (code == CTL_DONE) {
+        return CTL_DONE;
     }
     if (o->command->has_secret_operand) {
         ctl_complain(STALE_PIN " Nothing was sent.", why.text);

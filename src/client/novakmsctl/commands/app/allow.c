@@ -295,7 +295,8 @@ static void tell_state(const struct ctl_target *t, const struct wish *w) {
                ctl_duration_text(t->record.delay_s, delay));
     }
     if (!is_in_effect) {
-        printf("Wait until the grant is in effect: the next command stops the running enclave.\n");
+        printf(
+            "Wait until the grant is in effect: `application start` stops the running enclave.\n");
     }
     if (!t->record.is_served) {
         ctl_tell_unserved(t->o.app_id);

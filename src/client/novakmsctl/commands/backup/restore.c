@@ -12,6 +12,8 @@
 #include "novakmsctl/commands/backup/backup_path.h"
 #include "novakmsctl/commands/backup/restore_signer.h"
 #include "novakmsctl/commands/backup/restoring.h"
+#include "novakmsctl/common/app_pin.h"
+#include "novakmsctl/common/as_app.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/branches.h"
@@ -168,6 +170,11 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
 }
 
 static enum ctl_exit fall_back(struct restoring *r) {
+    if (ctl_running_app() != NULL && ctl_pin_is_required(ctl_running_app())) {
+        ctl_complain("this node asks for a signature that names no keys, which no genuine node on "
+                     "AppRegistry does. Nothing was signed. Run `novakmsctl app check`.");
+        return CTL_PERMISSION;
+    }
     r->is_old_node = true;
     r->claim.right = BACKUP_RESTORE_1;
     if (r->o->backup.salvage || (r->wanted.key_count > 0 && r->wanted.prefix.len > 0)) {

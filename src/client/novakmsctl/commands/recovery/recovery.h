@@ -21,8 +21,9 @@ enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *n
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
 
 /* Completes every advice to destroy shares, which would otherwise empty an outdated second copy. */
-#define CTL_COPY_FIRST_TEXT \
-    "but only after your second copy passes `novakmsctl recovery check --identity KEY COPY`"
+#define CTL_COPY_FIRST_TEXT                                                    \
+    "but only after your second copy passes `NOVAKMS_ANCHOR_DIR=COPY/anchors " \
+    "novakmsctl recovery check --identity COPY/KEY COPY/shares`"
 
 /* A share that is now in the folder. */
 struct ctl_saved_share {
