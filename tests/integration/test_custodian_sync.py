@@ -133,7 +133,7 @@ def test_old_shares_stay_until_a_new_one_is_spare(world: World, users: list[User
     eventually("it is obsolete", lambda: "Decide: destroy" in first.run(*SYNC, code=None).stdout,
                every_s=0.5)
     for done in first.run(*SYNC, code=1), first.fetch():
-        assert "only after your second copy passes `novakmsctl recovery check" in done.stdout
+        assert "only after your second copy passes `NOVAKMS_ANCHOR_DIR=COPY/" in done.stdout
     assert "copy your main folder" in first.run("recovery", "check", *first.key, copy, code=1).stdout
     shutil.copytree(first.shares, copy, dirs_exist_ok=True)
     first.run("recovery", "check", *first.key, copy)

@@ -61,6 +61,11 @@ def signer(app: OwnedApp) -> str:
     return f" --signer 0={address}"
 
 
+def test_doctor_sees_that_the_http_api_is_off(app: OwnedApp) -> None:
+    report = app.people.attempt("doctor").stdout
+    assert "too-few-nodes" in report and "http-api-on" not in report
+
+
 # --- public keys
 
 def test_the_owner_gets_each_address_before_the_application_runs(app: OwnedApp) -> None:

@@ -224,9 +224,11 @@ static void note_responses(struct ctl_survey *s, size_t idx,
     ctl_note_pages(s, idx, body_of(&pages[PAGE_STATUS]), body_of(&pages[PAGE_METRICS]));
     if (ctl_instance_is(&s->at[idx], IS_WORKING, 0)) {
         const unsigned status = pages[PAGE_API].status;
-        s->at[idx].verdicts[TOPIC_HTTP_API] = status == 200   ? CTL_FAILS
-                                              : status == 503 ? CTL_PASSES
-                                                              : CTL_NOT_REPORTED;
+        /* On plain Nitro the URL is the node's TLS port, which has no such path. */
+        const bool is_off = status == 503 || (status == 404 && s->registry.is_app_registry);
+        s->at[idx].verdicts[TOPIC_HTTP_API] = status == 200 ? CTL_FAILS
+                                              : is_off      ? CTL_PASSES
+                                                            : CTL_NOT_REPORTED;
     }
 }
 
