@@ -170,6 +170,7 @@ static bool keep(struct side *to, struct span bytes) {
 /* Writes what the socket takes, and keeps the rest. After a failed write the connection stays, because what
  * that socket has already received must still be passed on. */
 static bool deliver(struct side *to, struct span bytes) {
+    ASSERT(bytes.ptr != NULL);
     const ssize_t result = send(to->fd, bytes.ptr, bytes.len, MSG_NOSIGNAL);
     const size_t sent = result > 0 ? (size_t)result : 0;
     to->is_finished = result < 0 && errno != EAGAIN && errno != EINTR;

@@ -61,8 +61,11 @@ static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
     if (link->protocol->tick != NULL) {
         link->protocol->tick(link, now_ms);
     }
+    if (s->wire == NULL) { /* The protocol has not begun. */
+        return;
+    }
     /* A new enclave is anonymous until it has attested, so visitors must not hold every place. */
-    if (s->wire != NULL && placement_is_displaced(s->worker->server->placement, &link->placed)) {
+    if (placement_is_displaced(s->worker->server->placement, &link->placed)) {
         status_set(&s->worker->why, STATUS_DEADLINE_EXCEEDED, "%s",
                    "newer clients without a certificate need this connection's place");
         s->wire->leave(s, &s->worker->why);

@@ -51,7 +51,7 @@ static struct span skip(struct span text, size_t len) {
 }
 
 static struct span before(struct span text, const char *word) {
-    return (struct span){ text.ptr, text.len - text_find(text, word).len };
+    return text.len == 0 ? text : (struct span){ text.ptr, text.len - text_find(text, word).len };
 }
 
 static bool has(struct span text, const char *word) {

@@ -123,21 +123,21 @@ static enum ctl_exit decrypt_xaes(struct exit_opened *x, struct named_key_id *id
 static enum ctl_exit decrypt_age(struct exit_opened *x, struct named_key_id *id, struct span file,
                                  struct writer *plain) {
     const uint32_t lowest = id->version != 0 ? id->version : 1;
-    struct rc rc = OK;
+    enum err err = E_OK;
     if (id->version == 0) {
         id->version = exit_look_up(x, id->name, 0).newest_version;
     }
     do {
         AUTO(exit_key_close) struct exit_key key = { 0 };
         CTL_TRY(derive_typed(x, id, NAMED_KEY_AGE, &key));
-        rc = age_open(key.bytes, file, plain->ptr, &plain->len);
+        err = age_open(key.bytes, file, plain->ptr, &plain->len).err;
         id->version--;
-    } while (rc.err == E_BAD_AUTH && id->version >= lowest);
-    if (rc.err == E_TOO_BIG) {
+    } while (err == E_BAD_AUTH && id->version >= lowest);
+    if (err == E_TOO_BIG) {
         return EXIT_FAIL(USAGE,
                          "the age file is too large. Export the key, and use the program age.");
     }
-    return rc.err == E_OK
+    return err == E_OK
                ? CTL_DONE
                : EXIT_FAIL(USAGE, "the age file is damaged, or is for another key or version.");
 }

@@ -257,6 +257,7 @@ static bool choose_among(struct ctl_folder *folder, bool is_authentic, const cha
 
 /* Neither a failed read nor a brief change of KMSRegistry's hash may hide a fork. */
 static bool may_hide_fork(const struct ctl_folder *folder, size_t idx) {
+    ASSERT(folder->at != NULL);
     const struct ctl_folder_share *share = &folder->at[idx];
     const struct ctl_folder_share *newest = folder->newest;
     return newest != NULL && folder->fork == NULL && !share->is_damaged && !share->is_abandoned &&
