@@ -87,6 +87,40 @@ static void test_a_share_goes_to_its_own_branch(void **state) {
     assert_true(custody_may_give(NULL, &chain, root, a.hash));
 }
 
+static void test_strict_rules(void **state) {
+    static struct generation_list chain = { .count = 3 };
+    static const struct custody_rule unpinned = { 0 };
+    static const struct custody_rule adopted = {
+        .pin = { 'b' }, .review = { .last_entry = 3, .detached_count = 1, .detached = { { 'a' } } }
+    };
+    static const struct {
+        const struct custody_rule *rule;
+        const char *saved;
+        uint8_t newest;    /* Of a node. */
+        const char *given; /* To that node; ? is a share without an authentic text. */
+    } rows[] = {
+        { &unpinned, "0acd", '0', "?0acdxy" }, { &unpinned, "0acd", 'c', "?0acd" },
+        { &unpinned, "0acd", 'b', "" },        { &adopted, "0by", '0', "?0bdxy" },
+        { &adopted, "0by", 'b', "?0aby" },     { &adopted, "0by", 'a', "" },
+    };
+    (void)state;
+    for (size_t i = 0; i < chain.count; i++) {
+        chain.at[i] = entry_of((uint8_t)('a' + i));
+    }
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const struct custody_line line = custody_trace(rows[i].rule, &chain, share_of('0').hash);
+        const uint8_t *newest = share_of(rows[i].newest).hash;
+        assert_int_equal(custody_line_may_give(&line, NULL, newest), rows[i].given[0] == '?');
+        for (const char *name = "0abcdxy"; *name != '\0'; name++) {
+            const struct custody_share share = share_of((uint8_t)*name);
+            assert_int_equal(custody_line_may_save(&line, &share),
+                             strchr(rows[i].saved, *name) != NULL);
+            assert_int_equal(custody_line_may_give(&line, &share, newest),
+                             strchr(rows[i].given, *name) != NULL);
+        }
+    }
+}
+
 static void test_one_share_is_spare_unless_all_are_needed(void **state) {
     (void)state;
     assert_int_equal(custody_safe_count(3, 5), 4);
@@ -98,6 +132,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_folders),
         cmocka_unit_test(test_a_share_goes_to_its_own_branch),
+        cmocka_unit_test(test_strict_rules),
         cmocka_unit_test(test_one_share_is_spare_unless_all_are_needed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
