@@ -17,6 +17,8 @@ from devnet_safe import signing_program
 
 FORKED = "cluster has forked"
 # Only these waits are shortened: with their defaults, the test would mostly sleep.
+# The file pins generation 0, so only with verified code does a secret reach the check for a fork.
+VERIFIED = ' --measurement "$MEASUREMENT"'
 SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
             "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
 
@@ -84,7 +86,7 @@ def as_owner(people: People, command: str, servers: str, expected_status: int = 
 def assert_no_secret_for_a_lone_branch(people: People, url: str) -> None:
     """The node lacks generation 2, whose nodes are silent."""
     with held_address() as silent:
-        said = as_owner(people, "secret set LONE 1", f"{url},{silent}", expected_status=1)
+        said = as_owner(people, "secret set LONE 1" + VERIFIED, f"{url},{silent}", expected_status=1)
         assert "First reach" in people.ctl(f"rotate --status --server {url},{silent}")
     assert "a fork cannot be ruled out" in said and "--signer" in said
     assert "LONE" not in as_owner(people, "secret list", url)
@@ -108,7 +110,7 @@ def assert_no_secret_for_a_silent_branch(people: People, urls: list[str]) -> Non
     with (relay(lambda: None if signed.exists() else urls[2]) as other,
           relay(lambda: urls[0] if signed.exists() else None) as one):
         said = people.develop(f"novakmsctl secret set QUIET 1 --app-id 2 --server {other},{one}"
-                              " --sign-with 'sh wallet' 2>&1 || echo status $?")
+                              f"{VERIFIED} --sign-with 'sh wallet' 2>&1 || echo status $?")
     assert "a fork cannot be ruled out" in said and "status 1" in said.splitlines()
     for url in urls[0], urls[2]:
         assert "QUIET" not in as_owner(people, "secret list", url)
@@ -140,8 +142,8 @@ def assert_changes_warn(people: People, urls: list[str]) -> None:
         assert FORKED in run(command, both), command
     assert FORKED in run("key disable absent --version 1", both, expected_status=3)
 
-    assert FORKED not in run("secret set TOKEN 1", one)
-    assert FORKED in run("secret set OTHER 1", both, expected_status=1)
+    assert FORKED not in run("secret set TOKEN 1" + VERIFIED, one)
+    assert FORKED in run("secret set OTHER 1" + VERIFIED, both, expected_status=1)
     for url in urls:
         assert "OTHER" not in run("secret list", url)
     assert FORKED in run("secret list", both)
