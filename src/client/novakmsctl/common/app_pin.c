@@ -116,7 +116,9 @@ static enum ctl_exit read_signer(const char *option) {
 /* Returns CTL_DONE if the user's own RPC server shows no entry after the file's pin. Otherwise sets *why. */
 static enum ctl_exit rule_out_later_entry(const struct ctl_options *o, const struct app_file *file,
                                           struct status *why) {
-    const struct wallet contract = deployment_kms_generations(&file->app_registry);
+    const struct wallet contract = wallet_is_zero(&file->kms_generations)
+                                       ? deployment_kms_generations(&file->app_registry)
+                                       : file->kms_generations;
     const struct generation_list *entries = NULL;
     if (o->where.rpc_url == NULL || o->cluster.names_rpc_url) {
         status_set(why, STATUS_INVALID_ARGUMENT, "%s",
