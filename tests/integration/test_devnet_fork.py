@@ -16,9 +16,9 @@ from devnet_people import BACKUP_KEY, GIVE, OWNER, People
 from devnet_safe import signing_program
 
 FORKED = "cluster has forked"
-# Only these waits are shortened: with their defaults, the test would mostly sleep.
 # The file pins generation 0, so only with verified code does a secret reach the check for a fork.
 VERIFIED = ' --measurement "$MEASUREMENT"'
+# Only these waits are shortened: with their defaults, the test would mostly sleep.
 SETTINGS = ("START_WAIT_SECONDS=1", "KMS_NODE_TICK_SECONDS=1", "DATA_SYNC_INTERVAL_SECONDS=1",
             "HASH_CONFIRMATIONS=1", "CONFIRMATION_SECONDS=0")
 
