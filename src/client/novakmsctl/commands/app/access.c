@@ -119,7 +119,7 @@ static void check_current(struct review *r, const struct ctl_grant *grant, bool 
         add_problem(
             r,
             "grant %" PRIu64 " is for %s. It gives the code %s access from %s. If it is yours, %s, "
-                             "or revoke it. Otherwise run `novakmsctl app revoke %" PRIu64
+            "or revoke it. Otherwise run `novakmsctl app revoke %" PRIu64
             " %s`, and treat the owner's key as stolen.",
             grant->number,
             is_covered ? "none of the named images" : "other hosts than the file's and --role",
