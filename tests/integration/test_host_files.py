@@ -65,10 +65,15 @@ def connect(address: tuple[str, int]) -> socket.socket:
     return connection
 
 
+def receive(connection: socket.socket) -> bytes:
+    connection.settimeout(DEADLINE_S)  # An accepted socket does not inherit its listener's timeout.
+    return connection.recv(1)
+
+
 def relays(one: socket.socket, other: socket.socket) -> bool:
     one.sendall(b"?")
     other.sendall(b"!")
-    return (other.recv(1), one.recv(1)) == (b"?", b"!")
+    return (receive(other), receive(one)) == (b"?", b"!")
 
 
 def test_the_proxy_only_opens_tunnels_to_other_machines(stack: contextlib.ExitStack) -> None:
@@ -159,9 +164,16 @@ def test_connections_beyond_the_limit_wait(stack: contextlib.ExitStack) -> None:
     waiting = [stack.enter_context(connect(("127.0.0.1", 8443))) for _ in range(100)]
     assert relays(*pairs[0])
     assert subprocess.check_output(["ss", "-Hltn", "sport = 8443"], text=True).split()[1] == "100"
+    for place, connection in enumerate(waiting):
+        connection.sendall(bytes([place]))
     for end in pairs[1]:
         end.close()
-    assert relays(waiting[0], stack.enter_context(enclave.accept()[0]))
+    # socat 1.8 admits two connections for each that ends, and either can reach the enclave first.
+    admitted = stack.enter_context(enclave.accept()[0])
+    if receive(admitted) != bytes([0]):
+        admitted = stack.enter_context(enclave.accept()[0])
+        assert receive(admitted) == bytes([0])
+    assert relays(waiting[0], admitted)
 
 
 @pytest.mark.parametrize("name", ["ingress@", "pages@", "egress", "log"])
