@@ -57,7 +57,7 @@ def custodian(cluster: Cluster, directory: pathlib.Path, number: int = 1) -> Use
     return user
 
 
-def give_folder(user: User, code: int | None) -> Done:
+def give_folder(user: User, code: int) -> Done:
     """Without --yes, the command chooses a share, and then fails for lack of a terminal."""
     return user.run("recovery", "give", "shares", *user.key, *user.witnesses, code=code)
 
@@ -68,8 +68,6 @@ def sync(user: User, code: int | None = None) -> Done:
 
 def test_only_a_generation_on_chain_forks_a_folder(cluster: Cluster, tmp_path: pathlib.Path) -> None:
     user = custodian(cluster, tmp_path)
-    eventually("the new chain has a confirmed block", lambda: (
-        "could not be compared" not in give_folder(user, None).stderr), every_s=1)
     assert re.findall(r"using shares/(\S+)\.", give_folder(user, 2).stderr) == [user.share(1).name]
     append(cluster, 2)
     said = give_folder(user, 4).stderr
