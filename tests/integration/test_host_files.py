@@ -168,7 +168,7 @@ def test_connections_beyond_the_limit_wait(stack: contextlib.ExitStack) -> None:
         connection.sendall(bytes([place]))
     for end in pairs[1]:
         end.close()
-    # socat 1.8 admits two connections for each that ends, and either can reach the enclave first.
+    # socat 1.8 admits two connections whenever one closes, and either can reach the enclave first.
     admitted = stack.enter_context(enclave.accept()[0])
     if receive(admitted) != bytes([0]):
         admitted = stack.enter_context(enclave.accept()[0])
