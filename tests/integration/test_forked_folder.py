@@ -15,6 +15,7 @@ import pytest
 from approvals import call
 from cluster import Cluster
 from devnet_chain import KMS_APP_ID
+from failing_server import NO_STATE, failing_server
 from harness import DEADLINE_S, ROOT, eventually
 from scenario import Done
 from test_approval import set_hash
@@ -114,6 +115,19 @@ def test_a_forked_folder_syncs_but_needs_a_decision(cluster: Cluster, tmp_path: 
     for path in user.shares.glob("*-generation-1-*"):
         path.rename(user.home / path.name)
     assert "Decide: destroy" in sync(user, 1).stdout
+
+
+def test_only_obsolete_shares_need_past_state(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    user, url = custodian(cluster, tmp_path), cluster.net.state["rpc_url"]
+    for path in user.shares.glob("*-generation-1-*"):
+        path.unlink()
+    # No other function is called at a past block.
+    with failing_server(url, "count()", NO_STATE) as user.env["NOVAKMS_RPC_URL"]:
+        said = sync(user, 0).stdout
+        assert "saved and checked" in said and "are obsolete" not in said
+        assert re.search("Keep your older shares .* the state of recent blocks", said)
+        user.env["NOVAKMS_RPC_URL"] += "," + url
+        assert "Decide: destroy" in sync(user, 1).stdout
 
 
 def test_a_new_folder_hides_no_fork(cluster: Cluster, tmp_path: pathlib.Path) -> None:

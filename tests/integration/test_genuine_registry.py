@@ -2,20 +2,19 @@
 """cluster init, doctor and app pin tell the released AppRegistry from every imitation, and a production
 build for it insists on its protections."""
 import contextlib
-import http.server
 import json
 import os
 import pathlib
 import re
 import subprocess
-import threading
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from chain import B32, KMS_APP, Chain, calldata, encode, post, word
+from chain import B32, KMS_APP, Chain, calldata, encode, word
 from chain_sources import Sources
+from failing_server import NO_STATE, failing_server
 from harness import CHAIN_ID, DEADLINE_S, ROOT, plain_environment, program
 from wallets import keccak256
 
@@ -255,34 +254,10 @@ def test_a_registry_like_the_platforms_is_a_note_unless_the_user_insists(user: U
     assert ADMINISTRATOR in user.bind(0)
 
 
-@contextlib.contextmanager
-def failing_server(chain: Chain, failure: dict[str, object]) -> Iterator[str]:
-    """Yields the URL of an RPC server that responds to deployment() in this way."""
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            text = self.rfile.read(int(self.headers["Content-Length"]))
-            request = json.loads(text)
-            fails = calldata("deployment()").encode() in text
-            body = json.dumps({"jsonrpc": "2.0", "id": request["id"], **failure} if fails
-                              else post(chain.url, request)).encode()
-            self.send_response(200)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        try:
-            yield "http://127.0.0.1:%d" % server.server_port
-        finally:
-            server.shutdown()
-
-
-@pytest.mark.parametrize("failure",
-                         [{"error": {"code": -32000, "message": "missing trie node"}}, {"result": None}])
+@pytest.mark.parametrize("failure", [NO_STATE, {"result": None}])
 def test_an_unreadable_chain_is_neither_answer(user: User, chain: Chain, genuine: str,
                                                failure: dict[str, object]) -> None:
-    with failing_server(chain, failure) as user.rpc_url:
+    with failing_server(chain.url, "deployment()", failure) as user.rpc_url:
         user.receive(contracts_of(genuine))
         said = [user.init(5, "--registry", genuine).stderr, user.bind(5),
                 user.run(5, "doctor", "--cluster", "given.cluster").stderr]

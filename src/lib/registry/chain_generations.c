@@ -55,8 +55,10 @@ static void observe(struct chain_generations *seen, struct span entries, const s
     seen->confirmed_count = same_count < seen->confirmed_count ? same_count : seen->confirmed_count;
 }
 
-static RC read_latest(struct chain *chain, struct chain_reads *reads,
-                      struct chain_generations *seen, struct status *why) {
+static RC read_latest(struct chain *chain, void *arg, struct status *why) {
+    struct chain_generations *seen = arg;
+    TRY(chain_refresh_head(chain, true, why));
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
     const struct chain_want registry = { .function = ABI_KMS_REGISTRY, .slot_count = 1 };
     const struct chain_want list = { .function = ABI_ENTRIES,
                                      .slot_count =
@@ -65,11 +67,11 @@ static RC read_latest(struct chain *chain, struct chain_reads *reads,
     size_t list_idx = 0;
     struct span data = SPAN_EMPTY;
     struct span entries = SPAN_EMPTY;
-    TRY(chain_reads_want(reads, &registry, &registry_idx));
-    TRY(chain_reads_want(reads, &list, &list_idx));
-    TRY(chain_reads_make(chain, reads, why));
-    TRY(check_registry(chain, reads, registry_idx, why));
-    TRY(chain_reads_data(chain, reads, list_idx, &data, why));
+    TRY(chain_reads_want(&reads, &registry, &registry_idx));
+    TRY(chain_reads_want(&reads, &list, &list_idx));
+    TRY(chain_reads_make(chain, &reads, why));
+    TRY(check_registry(chain, &reads, registry_idx, why));
+    TRY(chain_reads_data(chain, &reads, list_idx, &data, why));
     struct rc rc = abi_decode_list(data, ENTRY_BYTES, GENERATION_MAX, &entries, why);
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, ABI_ENTRIES, why);
@@ -78,22 +80,24 @@ static RC read_latest(struct chain *chain, struct chain_reads *reads,
     return OK;
 }
 
+RC chain_read_latest_generations(struct chain *chain, struct chain_generations *seen,
+                                 struct status *why) {
+    return chain_run(chain, read_latest, seen, why);
+}
+
 /* The contract only appends, so the confirmed entries are the first of those at the head. */
-static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, uint64_t *count,
-                               struct status *why) {
-    chain_reads_close(reads);
-    TRY(chain_find_confirmed(chain, &reads->block, why));
+static RC read_confirmed_count(struct chain *chain, uint64_t *count, struct status *why) {
+    AUTO(chain_reads_close) struct chain_reads reads = { 0 };
+    TRY(chain_find_confirmed(chain, &reads.block, why));
     const struct chain_want want = { .function = ABI_COUNT, .slot_count = 1 };
     struct span data = SPAN_EMPTY;
-    TRY(chain_read_one(chain, reads, &want, &data, why));
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
     return abi_decode_number(data, count, why);
 }
 
 static RC read_generations(struct chain *chain, void *arg, struct status *why) {
     struct chain_generations *seen = arg;
-    TRY(chain_refresh_head(chain, true, why));
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head };
-    TRY(read_latest(chain, &reads, seen, why));
+    TRY(read_latest(chain, seen, why));
     seen->head_unix_ms = chain->head.timestamp_unix_s * 1000;
     while (seen->confirmed_count < seen->latest.count &&
            chain_is_confirmed(chain, &seen->since[seen->confirmed_count])) {
@@ -101,7 +105,7 @@ static RC read_generations(struct chain *chain, void *arg, struct status *why) {
     }
     uint64_t count = 0;
     seen->is_exact = seen->confirmed_count == seen->latest.count;
-    if (!seen->is_exact && read_confirmed_count(chain, &reads, &count, why).err == E_OK &&
+    if (!seen->is_exact && read_confirmed_count(chain, &count, why).err == E_OK &&
         count <= seen->latest.count) {
         seen->confirmed_count = (size_t)count;
         seen->is_exact = true;

@@ -21,6 +21,9 @@ struct chain_generations {
  * KMSRegistry. UNAVAILABLE also if the server cannot read past state, until the block of the first read
  * is confirmed. After an error, do not use *seen except to call again. */
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
+/* Like chain_read_generations, but only seen->latest is valid, so the server needs no past state. */
+RC chain_read_latest_generations(struct chain *chain, struct chain_generations *seen,
+                                 struct status *why);
 /* Returns OK if the contract has the entry's hash, at its number, in the server's "finalized" block. NOT_FOUND if it
  * does not. The server must keep that block's state. Only novakmsctl links this (chain_final.c). */
 RC chain_check_final(struct chain *chain, struct generation_entry entry, struct status *why);

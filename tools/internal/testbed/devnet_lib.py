@@ -34,9 +34,6 @@ from devnet_ways import Direct, Node, Platform
 FUNDS_WEI = 10**18
 START_S = 120
 ORDER_S = 10  # How long a wire may take to obey.
-# The deployment is backdated, so that a confirmed block has the contracts from the start, as on a real
-# chain. novakmsctl cannot compare a share with the chain without such a block.
-DEPLOYMENT_AGE_S = 60
 
 
 @functools.cache
@@ -221,7 +218,6 @@ class Devnet:
         say("starting the chain")
         self.state["rpc_url"] = "http://" + self.start_server(
             "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID),
-                      "--timestamp", str(int(time.time()) - DEPLOYMENT_AGE_S),
                       *devnet_sequencer.ANVIL_OPTIONS], "Listening on ")
 
     def start_sources(self, delay_ms: int) -> None:
@@ -269,7 +265,6 @@ class Devnet:
         self.deploy_contracts(has_generations, has_safe)
         # Until here a block for each transaction: forge looks for receipts only every 7 seconds.
         self.chain.rpc("evm_setAutomine", False)
-        self.chain.rpc("evm_setTime", int(time.time()))
         self.start_blocks()
 
     def make(self, target: str, **variables: str) -> list[str]:

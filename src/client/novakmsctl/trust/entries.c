@@ -14,7 +14,6 @@ RC ctl_entries_read_at(const struct ctl_options *o, struct span kms_registry,
     static struct chain_generations seen;
     const struct ctl_cluster cluster = ctl_cluster_of_options(o);
     memset(&seen, 0, sizeof(seen));
-    seen.has_confirmed = true; /* Only the head matters. */
     *out = &seen.latest;
     if (kms_registry.len != WALLET_BYTES) {
         return FAIL(why, UNAVAILABLE, "the node has not reported its generations");
@@ -32,7 +31,7 @@ RC ctl_entries_read_at(const struct ctl_options *o, struct span kms_registry,
     AUTO(chain_close) struct chain *chain = NULL;
     struct rc rc = ctl_chain_open(&chain, &cfg, why);
     if (rc.err == E_OK) {
-        rc = chain_read_generations(chain, &seen, why);
+        rc = chain_read_latest_generations(chain, &seen, why);
     }
     if (rc.err != E_OK) {
         status_complete(why, rc);

@@ -199,7 +199,9 @@ static RC read_chain(const struct ctl_options *o, const struct wallet *generatio
     AUTO(chain_close) struct chain *chain = NULL;
     TRY(open_chain(o, generations, &chain, why));
     TRY(chain_read_cluster(chain, &out->cluster, why));
-    return wallet_is_zero(generations) ? OK : chain_read_generations(chain, &out->generations, why);
+    return wallet_is_zero(generations)
+               ? OK
+               : chain_read_latest_generations(chain, &out->generations, why);
 }
 
 /* Returns true if the node uses the secret of this entry. Accepts NULL for the response. */

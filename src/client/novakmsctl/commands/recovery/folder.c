@@ -123,7 +123,7 @@ RC ctl_share_read_generations(const char *url, const struct share_text *text,
                               struct chain_generations *seen, struct status *why) {
     AUTO(chain_close) struct chain *chain = NULL;
     TRY(ctl_witness_open(&chain, url, text, why));
-    return chain_read_generations(chain, seen, why);
+    return chain_read_latest_generations(chain, seen, why);
 }
 
 static enum ctl_entry judge_entry(const struct generation_list *chain,

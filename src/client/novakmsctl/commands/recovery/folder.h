@@ -55,10 +55,10 @@ enum ctl_exit ctl_folder_choose(struct ctl_folder *folder, const char *const url
 
 enum ctl_entry { CTL_ENTRY_ABSENT, CTL_ENTRY_COUNTS, CTL_ENTRY_DETACHED, CTL_ENTRY_OFF_LINE };
 /* Looks up a text's generation, which is not 0, in KMSGenerations. If the rule is NULL, every entry counts. Errors as
- * chain_read_generations. */
+ * chain_read_latest_generations. */
 RC ctl_share_find_entry(const char *url, const struct share_text *text,
                         const struct custody_rule *rule, enum ctl_entry *out, struct status *why);
 struct chain_generations;
-/* Reads the KMSGenerations contract of a text into *seen, which must be zeroed. Errors as chain_read_generations. */
+/* Calls chain_read_latest_generations for the KMSGenerations contract of a text. *seen must be zeroed. */
 RC ctl_share_read_generations(const char *url, const struct share_text *text,
                               struct chain_generations *seen, struct status *why);

@@ -26,7 +26,14 @@ static bool is_held_by(const struct ctl_successor *successor, uint32_t wanted) {
 
 static RC check_chain(const struct ctl_options *o, const struct ctl_successor *successor,
                       struct chain_generations *seen, struct status *why) {
-    TRY(ctl_share_read_generations(o->where.rpc_url, successor->text, seen, why));
+    AUTO(chain_close) struct chain *chain = NULL;
+    TRY(ctl_witness_open(&chain, o->where.rpc_url, successor->text, why));
+    const struct rc rc = chain_read_generations(chain, seen, why);
+    if (rc.err != E_OK) {
+        status_complete(why, rc);
+        status_lead(why, "that needs an RPC server with the state of recent blocks: ");
+        return rc;
+    }
     for (size_t i = 0; i < successor->lineage->count; i++) {
         const struct generation_entry *entry = &successor->lineage->at[i];
         if (entry->number > seen->confirmed_count ||
