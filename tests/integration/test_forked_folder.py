@@ -19,6 +19,7 @@ from failing_server import NO_STATE, failing_server
 from harness import DEADLINE_S, ROOT, eventually
 from scenario import Done
 from test_approval import set_hash
+from test_custodian_sync import waiting
 from users import User
 
 RELEASED = ROOT / "tests/vectors/c50593f9/shares"
@@ -121,11 +122,13 @@ def test_only_obsolete_shares_need_past_state(cluster: Cluster, tmp_path: pathli
     user, url = custodian(cluster, tmp_path), cluster.net.state["rpc_url"]
     for path in user.shares.glob("*-generation-1-*"):
         path.unlink()
-    # No other function is called at a past block.
+    # This cluster is not strict, so no other function is called at a past block.
     with failing_server(url, "count()", NO_STATE) as user.env["NOVAKMS_RPC_URL"]:
         said = sync(user, 0).stdout
         assert "saved and checked" in said and "are obsolete" not in said
         assert re.search("Keep your older shares .* the state of recent blocks", said)
+        with waiting(user) as output:
+            assert "the state of recent blocks" in next(output) and "Waiting for" in next(output)
         user.env["NOVAKMS_RPC_URL"] += "," + url
         assert "Decide: destroy" in sync(user, 1).stdout
 

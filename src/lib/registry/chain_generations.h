@@ -19,7 +19,7 @@ struct chain_generations {
 /* Reads all entries at a new head, so that a reorganization shows. That is one eth_call, and a second one
  * while an entry is new. MALFORMED also if the address has no code, or the contract belongs to another
  * KMSRegistry. UNAVAILABLE also if the server cannot read past state, until the block of the first read
- * is confirmed. After an error, do not use *seen except to call again. */
+ * is confirmed. After an error, seen->latest is from the last head that was read; use no other field. */
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
 /* Like chain_read_generations, but only seen->latest is valid, so the server needs no past state. */
 RC chain_read_latest_generations(struct chain *chain, struct chain_generations *seen,

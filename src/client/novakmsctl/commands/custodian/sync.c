@@ -377,6 +377,14 @@ static const char *awaited(const struct sync *s) {
                               : "the other custodians' syncs";
 }
 
+static void print_reason_to_keep(const struct sync *s) {
+    if (s->is_ready && s->keeps_older) {
+        printf("Keep your older shares ");
+        ctl_print_text(stdout, s->receipt.keep.text);
+        printf(".\n");
+    }
+}
+
 static void print_tasks(const struct sync *s) {
     if (s->is_copy_outdated) {
         printf("Update your second copy of this folder.\n");
@@ -410,11 +418,7 @@ static enum ctl_exit tell(const struct sync *s, enum ctl_exit code) {
         printf("Your share is saved and checked, for version %" PRIu64 ".\n",
                s->receipt.version_id);
     }
-    if (s->is_ready && s->keeps_older) {
-        printf("Keep your older shares ");
-        ctl_print_text(stdout, s->receipt.keep.text);
-        printf(".\n");
-    }
+    print_reason_to_keep(s);
     for (size_t i = 0; i < json_array_size(obsolete); i++) {
         printf("%s    ", i == 0 ? "These shares are obsolete:\n" : "");
         ctl_print_text(stdout, json_string_value(json_array_get(obsolete, i)));
@@ -459,6 +463,7 @@ static enum ctl_exit wait_for_end(struct sync *s, enum ctl_exit code) {
         warn_of_revoked(s); /* The wait may be interrupted. */
         if (shown != awaited(s) && !s->options.json) {
             shown = awaited(s);
+            print_reason_to_keep(s);
             printf("Waiting for %s. %s.\n", shown,
                    s->awaits_code
                        ? "If you interrupt this command, repeat it before the last old node stops"

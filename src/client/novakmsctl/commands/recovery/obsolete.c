@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "novakmsctl/commands/recovery/folder.h"
 #include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/commands/recovery/share_file.h"
 #include "novakmsctl/commands/recovery/witness.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/trust/trust.h"
@@ -29,11 +29,12 @@ static RC check_chain(const struct ctl_options *o, const struct ctl_successor *s
     AUTO(chain_close) struct chain *chain = NULL;
     TRY(ctl_witness_open(&chain, o->where.rpc_url, successor->text, why));
     const struct rc rc = chain_read_generations(chain, seen, why);
-    if (rc.err != E_OK) {
-        status_complete(why, rc);
-        status_lead(why, "that needs an RPC server with the state of recent blocks: ");
-        return rc;
+    if (rc.err == E_UNAVAILABLE && seen->latest.count > 0) {
+        return FAIL(why, UNAVAILABLE,
+                    "no confirmed block could be read. If that persists, use an RPC server that "
+                    "keeps the state of recent blocks");
     }
+    TRY(rc);
     for (size_t i = 0; i < successor->lineage->count; i++) {
         const struct generation_entry *entry = &successor->lineage->at[i];
         if (entry->number > seen->confirmed_count ||
