@@ -385,7 +385,8 @@ static const struct ctl_command commands[] = {
         .help = "Compare the file with the cluster, and say what to do. For CI.",
         .details = "With the owner's or a delegate's signature, it also compares the keys' "
                    "records. A development file passes unless a cluster is named. "
-                   "With images, as for app allow, it fails if other code has a grant.",
+                   "With images, as for app allow, it fails if other code has a grant, "
+                   "or if the cluster has lost data.",
         .example = "app check --rpc-url \"$RPC_URL\"",
         .options = check_options,
         .option_sets = CTL_CALLER_OPTIONS,
