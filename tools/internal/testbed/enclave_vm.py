@@ -20,6 +20,8 @@ from enclave_vsock import Device
 # tools/simulators/enclave-guest has the same numbers.
 PORT_REPORT, PORT_HTTP, PORT_CLOCK, PORT_EGRESS, PORT_HELIOS = 5000, 8000, 9000, 10000, 18545
 MEMORY, CPUS = "1G", "2"
+# With a thread for each CPU, QEMU 7.2 can run stale code while the kernel patches itself ("Oops: int3").
+ACCEL = "tcg,thread=single"
 FIRMWARE = "/usr/share/qemu"
 REPORT_S = 120
 
@@ -48,7 +50,7 @@ def qemu_command(qemu: str, machine: str, boot: Boot, directory: pathlib.Path) -
                    "-kernel", str(boot.kernel), "-initrd", f"{directory}/initrd",
                    "-append", boot.cmdline]
     # Debian's kernel finds virtio-mmio devices only through ACPI. Five-level paging is slow to emulate.
-    return [qemu, *options, "-accel", "tcg", "-cpu", "max,la57=off", "-smp", CPUS, "-m", MEMORY,
+    return [qemu, *options, "-accel", ACCEL, "-cpu", "max,la57=off", "-smp", CPUS, "-m", MEMORY,
             "-L", FIRMWARE, "-bios", "qboot.rom", "-nodefaults", "-no-user-config", "-no-reboot",
             "-display", "none", "-serial", "stdio"]
 
